@@ -5,6 +5,7 @@ target_sources(starling_auction PRIVATE
   announcer/announcer_ends.cpp
   announcer/announcer_ledger.cpp
   announcer/announcer_lines.cpp
+  announcer/announcer_returns.cpp
   announcer/announcer_rounds.cpp
   announcer/announcer_seats.cpp
   announcer/announcer_steps.cpp
@@ -37,6 +38,7 @@ target_sources(starling_auction PRIVATE
   custodian/custodian_check.cpp
   custodian/custodian_contents.cpp
   custodian/custodian_copies.cpp
+  custodian/custodian_notices.cpp
   custodian/custodian_retention.cpp
   custodian/custodian_steps.cpp
   custodian/custodian_upkeep.cpp

@@ -129,16 +129,20 @@ void Auctions::on_member_alive(const NodeId& node, Boot boot, Moment now, Effect
 void Auctions::on_member_gone(const NodeId& node, Leaving leaving, Moment now, Effects& out) {
     if (node == members_.self()) return;
     step(now, out, [&] {
+        AttemptEnd end = AttemptEnd::crashed;
         if (leaving == Leaving::left) {
+            end = AttemptEnd::left;
             members_.left(node);
             digests_.forget(node);
+        } else if (leaving == Leaving::silent) {
+            end = AttemptEnd::lease_lost;
+            members_.silent(node, now.boot_time);
         } else {
             members_.gone(node);
         }
         custodian_.on_members_changed(now.boot_time);
         participant_.on_member_gone(node);
-        announcer_.on_member_gone(
-            node, leaving == Leaving::left ? AttemptEnd::left : AttemptEnd::crashed, now, out);
+        announcer_.on_member_gone(node, end, now, out);
     });
 }
 

@@ -136,6 +136,9 @@ public:
         custodian_.keep_in_memory(std::max<std::size_t>(8, tasks / 250));
     }
 
+    // The mesh has reached that level.
+    void use_level_16() { participant_.use_level_16(); }
+
     void set_tenants(TenantOf tenant_of) { announcer_.set_tenants(std::move(tenant_of)); }
 
     void set_joint_windows(JointWindowOf window_of) {

@@ -24,7 +24,15 @@ struct Setup {
     Seats seats = {};
 };
 
-enum class Leaving : std::uint8_t { dead, left };
+enum class Leaving : std::uint8_t {
+    dead,    // its address refuses connections, so its process has ended
+    silent,  // it may still be running
+    left,
+};
+
+[[nodiscard]] constexpr Leaving death_by(bool has_refused) {
+    return has_refused ? Leaving::dead : Leaving::silent;
+}
 
 struct Gauges {
     std::size_t auctions_open = 0;    // tasks run by this node

@@ -212,6 +212,7 @@ std::optional<MemberView> Gossip::member(const NodeId& id) const {
     view.id = id;
     view.state = state(id);
     view.claim = record->claim();
+    view.has_refused = record->cause() == Cause::refused;
     view.certificate = record->shared_certificate();
     view.addresses = record->shared_addresses();
     if (!opinions_.empty()) view.accusers = opinions_.accusers(id);

@@ -28,6 +28,7 @@ struct MemberView {
     std::vector<NodeId> accusers;
     std::optional<BootTime> last_heard{};  // like `heard`, but it outlasts the link; for display
     bool had_stalled_disk = false;         // when it was last heard; for display
+    bool has_refused = false;              // it is dead because its address refused a connection
 
     [[nodiscard]] Boot boot() const { return claim ? claim->boot : Boot{}; }
 

@@ -367,7 +367,9 @@ void Announcer::on_member_gone(const NodeId& node, AttemptEnd end, Moment now, E
             work.round->on_gone(node);
             if (work.round->is_closed(now.boot_time)) decide(work, now, out);
         } else if (work.winner && work.winner->node == node) {
-            if (work.stage == Stage::running) lose(work, end, now, out);
+            const bool is_kept =
+                end == AttemptEnd::lease_lost && work.record.spec.keep_worker > Duration{0};
+            if (work.stage == Stage::running && !is_kept) lose(work, end, now, out);
             if (work.stage == Stage::awarded) next_award(work, now, out);
         }
     }
@@ -388,11 +390,16 @@ void Announcer::on_member_alive(const NodeId& node, Boot boot, Moment now, Effec
         } else if (talks_to_ledger(work.stage) && work.record.rank_of(node) &&
                    !work.proposer.has_acked(node)) {
             requests_.send_one(work, node, now.boot_time, out);
+        } else if (work.stage == Stage::running && work.record.rank_of(node) && !work.confirm_at) {
+            // The others may have adopted it meanwhile. More of them are likely to return soon.
+            work.confirm_at = now.boot_time + shared_.timing.resend_base;
         }
         arm(work);
         // It restarted faster than anybody noticed: what it ran is lost.
         const bool lost = work.winner && work.winner->node == node && work.winner->boot < boot;
         if (lost && work.stage == Stage::running) lose(work, AttemptEnd::crashed, now, out);
+        if (work.returned && work.returned->node == node)
+            on_return(work, node, *work.returned->continues, now, out);
     }
     look_everywhere_ = true;
 }

@@ -21,6 +21,8 @@
 //       the epoch of the award.
 //  I11  A coordinator repeats its grant soon after a run begins, so that the attempt survives its
 //       crash, and periodically while a task is unsold, so that it notices a successor.
+//  I12  A replaced run gets its task back only under a new epoch whose grants show that no run has
+//       written to the step log. The newer run is stopped only after the older one has agreed.
 //
 // Not thread safe.
 #pragma once
@@ -303,6 +305,10 @@ private:
     void count_award(const Work& work);
     void tend_lines(Moment now, Effects& out);
     void send_demand(BootTime now, Effects& out);
+
+    // announcer_returns.cpp
+    bool on_return(Work& work, const NodeId& node, Epoch epoch, Moment now, Effects& out);
+    [[nodiscard]] bool award_returned(Work& work, Moment now, Effects& out);
 
     // announcer_awards.cpp
     void award(Work& work, const Bid& bid, Moment now, Effects& out);

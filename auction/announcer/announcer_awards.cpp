@@ -24,6 +24,10 @@ std::uint32_t last_run_at(const Attempts& attempts, const NodeId& node) {
     return run;
 }
 
+BootTime lease_end(const Work& work, const Timing& timing, BootTime now) {
+    return now + std::max(timing.lease_judged(), work.record.spec.keep_worker);
+}
+
 }  // namespace
 
 void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
@@ -35,13 +39,16 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
     work.permille = 0;
     work.note.clear();
     work.is_stuck = false;
+    work.is_plain = true;
     work.handler_waits.clear();
     end_earlier_attempts(work, now);
     const Attempts earlier = counted_attempts(work);
     Attempt& attempt = attempt_of(work.attempts, work.epoch(), bid.node);
+    if (bid.standing != Standing::able) attempt.run = last_run_at(work.attempts, bid.node);
+    if (const Attempt* before = bid.continues ? find_attempt(earlier, *bid.continues) : nullptr)
+        attempt.run = before->run;
     inherit(attempt, earlier);
     attempt.started_ms = wall_ms(now.wall);
-    if (bid.standing != Standing::able) attempt.run = last_run_at(work.attempts, bid.node);
     ++shared_.counters.awarded;
     if (bid.standing == Standing::able) shared_.digests.reserve(bid.node, work.record.spec.skill);
     if (!std::exchange(work.awarded_before, true) && work.acknowledged) {
@@ -58,8 +65,9 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
 
 void Announcer::send_award(const Work& work, BootTime now, Effects& out) const {
     const Duration alone_for = time_alone(work.attempts, work.epoch());
+    const Boot boot = work.winner->continues ? Boot{} : work.winner->boot;
     out.send(work.winner->node,
-             AcceptProposal{work.record, work.epoch(), work.winner->boot, shared_.timing.lease,
+             AcceptProposal{work.record, work.epoch(), boot, shared_.timing.lease,
                             work.winner->task, left_until(work.deadline, now),
                             runs_in(work.attempts) + 1, work.winner->chosen, work.head, alone_for});
 }
@@ -91,8 +99,11 @@ Verdict Announcer::on_agree(const NodeId& from, const Agree& message, Moment now
 void Announcer::run(Work& work, Moment now, Effects& out) {
     enter(work, Stage::running, now.boot_time);
     note_run(work.attempts, work.epoch(), work.winner->node);
-    work.runners_up.clear();
-    work.lease_until = now.boot_time + shared_.timing.lease_judged();
+    for (const Bid& bid : std::exchange(work.runners_up, {})) {
+        if (!bid.continues) continue;
+        out.send(bid.node, Renewed{work.record.id, *bid.continues, RenewVerdict::over});  // I12
+    }
+    work.lease_until = lease_end(work, shared_.timing, now.boot_time);
     // The winner stops itself at the limit; this is for one that does not.
     work.run_until = now.boot_time + work.record.spec.run_limit + shared_.timing.lease;
     if (time_alone(work.attempts, work.epoch()) > Duration{0}) work.run_until += suspect_patience;
@@ -129,10 +140,11 @@ void Announcer::end_earlier_attempts(Work& work, Moment now) const {
     for (Attempt& attempt : work.attempts) {
         if (attempt.end != AttemptEnd::running || attempt.epoch >= work.epoch()) continue;
         if (work.outcome && work.outcome->origin == attempt.epoch) continue;
-        const bool has_crashed =
-            attempt.node == attempt.epoch.granter &&
-            shared_.members.is_gone(attempt.node, attempt.epoch.boot, now.boot_time);
+        const Members& members = shared_.members;
+        const bool has_crashed = attempt.node == attempt.epoch.granter &&
+                                 members.has_crashed(attempt.node, attempt.epoch.boot);
         attempt.end = has_crashed ? AttemptEnd::crashed : AttemptEnd::superseded;
+        if (members.is_silent(attempt.node)) attempt.end = AttemptEnd::lease_lost;
         attempt.ended_ms = wall_ms(now.wall);
     }
 }
@@ -155,12 +167,14 @@ std::optional<Verdict> Announcer::on_renew(const NodeId& from, const Renew& mess
         work->permille = message.permille;
         work->note = message.note;
         work->is_stuck = message.is_stuck;
+        work->is_plain = message.is_plain;
         work->handler_waits = message.waits;
-        work->lease_until = now.boot_time + shared_.timing.lease_judged();
+        work->lease_until = lease_end(*work, shared_.timing, now.boot_time);
         work->act_at = std::min(work->lease_until, work->run_until);
         arm(*work);
     } else if (message.epoch != work->epoch()) {
-        const bool over = is_over(*work, from, message.epoch);
+        const bool returns = message.is_plain && on_return(*work, from, message.epoch, now, out);
+        const bool over = !returns && is_over(*work, from, message.epoch);
         verdict = over ? RenewVerdict::over : RenewVerdict::stale;
     }
     out.send(from, Renewed{message.task, message.epoch, verdict});
@@ -321,6 +335,12 @@ std::optional<Verdict> Announcer::on_inform(const NodeId& from, const Inform& me
         out.trace(Event::task_reported, work->record.id.prefix(), work->epoch().round, 0);
         work->winner.reset();
         store(*work, outcome, now, out);
+        return Verdict::done;
+    }
+    // The worker repeats its result under the epoch with which it gets the task back.
+    const bool has_rival = work->winner || (work->returned && work->returned->node == from);
+    if (has_rival && message.is_plain && on_return(*work, from, message.epoch, now, out)) {
+        answer(InformVerdict::stored);
         return Verdict::done;
     }
     // Late, but nobody else was awarded it yet: not run again.

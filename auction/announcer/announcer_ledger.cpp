@@ -231,7 +231,7 @@ void Announcer::follow_intent(Work& work, Moment now, Effects& out) {
         work.intent = Intent::award;
     }
     const bool runs = work.intent == Intent::award || work.intent == Intent::resume;
-    if (runs && store_head(work, now, out)) return;
+    if (runs && (store_head(work, now, out) || award_returned(work, now, out))) return;
     switch (work.intent) {
         case Intent::award:
             if (work.runners_up.empty()) {

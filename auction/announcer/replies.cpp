@@ -6,8 +6,8 @@ namespace starling::auction {
 namespace {
 
 std::string_view loss_in_words(AttemptEnd end) {
-    if (end == AttemptEnd::crashed) return "its node crashed or became unreachable";
-    if (end == AttemptEnd::lease_lost) return "its node did not renew the lease";
+    if (end == AttemptEnd::crashed) return "its node crashed";
+    if (end == AttemptEnd::lease_lost) return "its node fell silent";
     if (end == AttemptEnd::run_limit) return "the attempt timed out";
     return end == AttemptEnd::stopped ? "the worker stopped" : "the worker or its node left";
 }

@@ -33,9 +33,10 @@ struct Bid {
     Boot boot;
     std::uint64_t cost = 0;
     Standing standing{};
-    TaskId task;                     // bid for
-    bool late = false;               // for the round that it was called to: it is far away
-    std::optional<Chosen> chosen{};  // by a round of quotes
+    TaskId task;                       // bid for
+    bool late = false;                 // for the round that it was called to: it is far away
+    std::optional<Chosen> chosen{};    // by a round of quotes
+    std::optional<Epoch> continues{};  // it is no bid: only the run of this epoch may go on
 };
 
 // Whether the first bid draws the deadline nearer.

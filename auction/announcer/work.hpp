@@ -98,6 +98,7 @@ struct Work {
     std::optional<Round> round;
     std::vector<Bid> runners_up;
     std::optional<Bid> winner;
+    std::optional<Bid> returned;     // a replaced run that is to get the task back
     std::optional<NodeId> excluded;  // who lost it last, for one round
     std::optional<BootTime> rest_until;
     BootTime lease_until{};
@@ -111,6 +112,7 @@ struct Work {
     std::uint32_t permille = 0;
     std::string note;
     bool is_stuck = false;
+    bool is_plain = true;  // the winner's run, at its last renewal
     std::vector<Wait> handler_waits;
 
     BootTime since{};   // of the stage, or of the newest offer that waits for it
@@ -137,6 +139,10 @@ struct Work {
     [[nodiscard]] bool is_bound() const {
         return head != nullptr &&
                !(head->ownership.owner.build.empty() && head->stopped_by.empty());
+    }
+
+    [[nodiscard]] bool is_written_by_run() const {
+        return head != nullptr && head->is_written_by_run();
     }
 
     [[nodiscard]] bool awaits_permit() const {

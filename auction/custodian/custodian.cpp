@@ -160,21 +160,6 @@ void Custodian::note_sources(Custody& entry, const TaskSpec& offered, Effects& o
     if (add_sources(entry.record.spec, offered.sources)) keep_record(entry, out);
 }
 
-// A coordinator that waits for a worker sends nothing, so it would not notice its successor.
-void Custodian::tell_displaced(const Custody& entry, const Epoch& epoch, Effects& out) const {
-    const Epoch& former = entry.highest;
-    if (epoch <= former || former.granter == epoch.granter) return;
-    if (entry.is_suspended() || entry.held) return;
-    if (!members_.is_boot(former.granter, former.boot)) return;
-    Granted notice;
-    notice.task = entry.record.id;
-    notice.epoch = former;
-    notice.verdict = GrantVerdict::lower;
-    notice.highest = epoch;
-    notice.electorate = members_.vote_in();
-    out.send(former.granter, notice);
-}
-
 // A node that begins a life knows that the one before ended as a dead letter.  This custodian may
 // have missed that.
 GrantVerdict Custodian::revive(const NodeId& from, const RecordTask& message, Moment now,

@@ -321,7 +321,10 @@ void Custodian::ask_soon(const Custody& entry, BootTime now) {
 }
 
 void Custodian::adopt_soon(const Custody& entry, BootTime now) {
-    if (entry.is_suspended() || !orphans_.insert(entry.record.id).second) return;
+    if (entry.is_suspended() || orphans_.contains(entry.record.id)) return;
+    if (entry.awaits_silent_node(members_, now))
+        return timers_.set(entry.record.id, now + timing_.adopt_step);
+    orphans_.insert(entry.record.id);
     // The rank counts only custodians that can be reached, so that nobody waits for the dead.
     int rank = 0;
     for (const NodeId& node : entry.record.custodians) {
@@ -365,10 +368,6 @@ void Custodian::on_members_changed(BootTime now) {
         if (gone) adopt_soon(entry, now);
         if (!gone && orphans_.contains(task)) watch(entry, now);
     }
-}
-
-void Custodian::on_back(const NodeId& node, Effects& out) {
-    for (const TaskId& task : rehomed_) tell_moved(entries_.at(task), node, out);
 }
 
 void Custodian::tell_moved(const TaskId& task, const NodeId& node, Effects& out) {

@@ -5,6 +5,7 @@
 
 #include "auction/retention/retention.hpp"
 #include "auction/steps/step_log.hpp"
+#include "auction/task/members.hpp"
 #include "auction/task/task.hpp"
 
 #include <cstdint>
@@ -46,6 +47,21 @@ struct Custody {
 
     [[nodiscard]] bool is_suspended() const {
         return head != nullptr && !head->waits.empty() && head->epoch == highest && !held;
+    }
+
+    // Null: the coordinator has reported no run that is still going on.
+    [[nodiscard]] const Attempt* running_attempt() const {
+        const bool runs = !attempts.empty() && attempts.back().end == AttemptEnd::running;
+        return runs ? &attempts.back() : nullptr;
+    }
+
+    // Whether an adoption could take the task from a worker that `keep_worker` protects. A silent
+    // coordinator may have started a run that it could not report.
+    [[nodiscard]] bool awaits_silent_node(const Members& members, BootTime now) const {
+        const Attempt* run = running_attempt();
+        const bool is_away = run != nullptr && members.is_away(run->node, now);
+        return !held && members.is_awaited(is_away ? run->node : highest.granter,
+                                           record.spec.keep_worker, now);
     }
 };
 

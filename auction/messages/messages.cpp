@@ -313,12 +313,8 @@ bool Failure::decode(Reader& in, Failure& message) {
 }
 
 void Inform::encode(Writer& out) const {
-    out.list(worker.empty() ? 4 : 5);
-    out.id(task);
-    epoch.encode(out);
-    out.bytes(result);
-    free.encode(out);
-    if (!worker.empty()) out.text(worker);
+    const unsigned omitted = is_plain ? 0U : 1U + (worker.empty() ? 1U : 0U);
+    write_all_but(omitted, out, task, epoch, result, free, worker, is_plain);
 }
 
 bool Inform::decode(Reader& in, Inform& message) {
@@ -328,6 +324,7 @@ bool Inform::decode(Reader& in, Inform& message) {
     if (is_piece_list(message.result) && !PieceList::from(message.result)) in.fail();
     take(in, message.free);
     if (in.remaining() > 0) message.worker = take_text(in, limits::name_bytes);
+    if (in.remaining() > 0) message.is_plain = in.boolean();
     return in.ok();
 }
 
@@ -362,8 +359,8 @@ bool Cancel::decode(Reader& in, Cancel& message) {
 }
 
 void Renew::encode(Writer& out) const {
-    const bool more = is_stuck || !waits.empty();
-    out.list(more ? 6 : 4);
+    const bool more = is_stuck || !waits.empty() || is_plain;
+    out.list((more ? 6U : 4U) + (is_plain ? 1U : 0U));
     out.id(task);
     epoch.encode(out);
     out.uint(permille);
@@ -371,6 +368,7 @@ void Renew::encode(Writer& out) const {
     if (!more) return;
     out.boolean(is_stuck);
     put_list(out, waits);
+    if (is_plain) out.boolean(is_plain);
 }
 
 bool Renew::decode(Reader& in, Renew& message) {
@@ -383,6 +381,7 @@ bool Renew::decode(Reader& in, Renew& message) {
     std::vector<Wait> waits;
     take_list(in, waits, limits::waits_shown);
     add_shown(message.waits, waits);
+    if (in.remaining() > 0) message.is_plain = in.boolean();
     return in.ok();
 }
 

@@ -220,7 +220,7 @@ struct AcceptProposal {
 
     Record record;
     Epoch epoch;
-    Boot boot;  // of the winner, as it proposed
+    Boot boot;  // of the winner, as it proposed; zero: only its present run of the task may go on
     Duration lease{};
     TaskId bid;                // the task that the winner's bid was for: often this one
     Duration deadline_left{};  // zero: none
@@ -293,7 +293,8 @@ struct Inform {
     Epoch epoch;
     Bytes result;
     FreeWorkers free;
-    std::string worker{};  // the agent that made it
+    std::string worker{};   // the agent that made it
+    bool is_plain = false;  // see Renew
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Inform& message);
@@ -347,6 +348,8 @@ struct Renew {
     std::string note;
     bool is_stuck = false;
     std::vector<Wait> waits{};  // as a view shows them
+    // The run has no step, wait, lock or output, and was not told to stop. From level 16.
+    bool is_plain = false;
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Renew& message);

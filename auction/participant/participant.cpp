@@ -281,7 +281,8 @@ Verdict Participant::accept_again(Job& job, const NodeId& from, const AcceptProp
                                   Moment now, Effects& out) {
     if (message.epoch < job.epoch) return Verdict::stale;
     const bool later = message.epoch > job.epoch;
-    if (later && job.report && !job.report->result) {
+    const bool has_ended = job.report ? !job.report->result : job.told && message.boot == Boot{};
+    if (later && has_ended) {
         decline(from, message, out);
         return Verdict::refused;
     }
@@ -339,6 +340,7 @@ Participant::Job& Participant::assign(const AcceptProposal& message, WorkerId wo
     job.given = message.epoch;
     job.runner = message.epoch.granter;
     job.worker = worker;
+    job.began_plain = has_level_16_;
     job.renewed = now.boot_time;
     job.renew_at = now.boot_time + timing_.renew_every();
     job.awarded = now.boot_time;

@@ -16,7 +16,7 @@
 //       another.
 //   I6  A worker is told once that nothing it reports of its task will count, as soon as this node
 //       learns it: of a stop, of its run limit, of a renewal that is answered `over`.  A runner
-//       that does not know the task is no answer: the custodians are asked with it from then on.
+//       that is away or does not know the task is no answer: the custodians are asked with it.
 //   I7  A worker gets a task only with all entries of its step log. A report leaves only after the
 //       steps before it are confirmed, or refused.
 //   I8  A run continues under a later epoch only if no other run has recorded anything meanwhile.
@@ -181,6 +181,8 @@ public:
     // Bids no more; drain() hands back what runs besides.
     void refuse_new(bool refuse) { refuses_new_ = refuse; }
 
+    void use_level_16() { has_level_16_ = true; }
+
     // It has no use for a worker any more.
     void on_member_gone(const NodeId& node) { turned_away_.forget(node); }
 
@@ -285,6 +287,7 @@ private:
         bool is_followed = false;             // the node wants LogNews
         bool is_suspending = false;
         bool has_lost_steps = false;  // its result may contradict the log, so it must not count
+        bool began_plain = false;     // at level 16, and it has neither written nor waited since
 
         std::map<CallId, std::vector<Wait>> waits;
         Duration stuck_after{};  // zero: the handler has not started
@@ -293,6 +296,11 @@ private:
         bool was_stuck = false;
 
         [[nodiscard]] bool is_writing() const { return writer && writer->is_busy(); }
+
+        // See Renew.
+        [[nodiscard]] bool is_plain() const {
+            return began_plain && !is_followed && !told && !unstarted;
+        }
     };
 
     // participant.cpp
@@ -396,6 +404,7 @@ private:
     std::deque<TaskId> ended_order_;
     std::vector<TaskId> half_kept_;  // results of the last boot that nobody can use
     bool refuses_new_ = false;
+    bool has_level_16_ = false;
 
     std::vector<Assignment> assignments_;
     std::vector<Stopped> stopped_;

@@ -218,8 +218,10 @@ void Participant::send_next(const TaskId& task, Moment now, Effects& out) {
     }
     close_log(job);
     const NodeId to = next_target(job, now.boot_time);
+    const NodeId& granter = job.epoch.granter;
     const bool useless = !job.report->result && job.report->sent > 0 &&
-                         members_.is_gone(job.epoch.granter, job.epoch.boot, now.boot_time);
+                         members_.is_gone(granter, job.epoch.boot, now.boot_time) &&
+                         !members_.is_awaited(granter, job.record.spec.keep_worker, now.boot_time);
     if (useless) {
         forget_job(task, out);  // a failure concerns the runner of its epoch only
         return;
@@ -233,7 +235,8 @@ void Participant::send_report(Job& job, const NodeId& to, Effects& out) {
     const FreeWorkers free = digests_.tell_own(to, job.record.spec.skill);
     const Report& report = *job.report;
     if (report.result) {
-        out.send(to, Inform{job.record.id, job.epoch, *report.result, free, job.name.agent});
+        out.send(to, Inform{job.record.id, job.epoch, *report.result, free, job.name.agent,
+                            job.is_plain()});
     } else {
         out.send(to, Failure{job.record.id, job.epoch, report.reason, report.fault.retryable,
                              report.fault.reason, free, report.fault.retry_after, job.name,
@@ -322,8 +325,9 @@ Verdict Participant::on_stop(const Cancel& message, Moment now, Effects& out) {
 void Participant::renew(Job& job, BootTime now, Effects& out) {
     Renew renewal{job.record.id, job.epoch, job.permille, job.note, is_stuck(job, now)};
     for (const auto& [call, waits] : job.waits) add_shown(renewal.waits, waits);
+    renewal.is_plain = job.is_plain();
     out.send(job.runner, renewal);
-    if (job.asks_custodians) {
+    if (job.asks_custodians || members_.is_gone(job.epoch.granter, job.epoch.boot, now)) {
         for (const NodeId& node : members_.custodians_of(job.record)) {
             if (node != job.runner) out.send(node, renewal);
         }
@@ -362,7 +366,8 @@ Verdict Participant::on_renewed(const NodeId& from, const Renewed& message, Mome
             }
             break;
         case RenewVerdict::unknown:
-            job.asks_custodians = true;  // a later runner will ask; unless the task has ended
+            // One of them runs the task now, or knows that it has ended.
+            if (!std::exchange(job.asks_custodians, true)) renew(job, now.boot_time, out);
             break;
     }
     return Verdict::done;

@@ -160,6 +160,7 @@ std::uint64_t Participant::write_log(const Award& award, LogChange change, BootT
     if (!job->writer) job->writer.emplace(award.task, job->epoch, nullptr);
     if (!job->writer->has_pending()) write_timers_.set(award.task, now);
     job->is_active = true;
+    job->began_plain = false;
     change.spent.set_agent(job->name.agent);
     // The run only makes up for discarded steps, so it must not reset the count of attempts.
     if (job->has_started_afresh) change.is_progress = false;
@@ -320,6 +321,7 @@ void Participant::set_waits(const TaskId& task, CallId call, std::vector<Wait> w
     // A handler repeats its request for the same wait, which is no progress.
     if (!is_blocked(waits.empty() ? job.waits[call] : waits)) job.is_active = true;
     if (waits.empty()) job.waits.erase(call);
+    if (!waits.empty()) job.began_plain = false;
     if (!waits.empty()) job.waits[call] = std::move(waits);
     job.renew_at = std::min(job.renew_at, now + note_within);
     arm(job);

@@ -223,6 +223,9 @@ struct LogHead {
     // Custodians keep the greatest head, and a coordinator continues from it.
     [[nodiscard]] bool outranks(const LogHead* other) const;
 
+    // Whether any run has written a version, even one with only a report of usage or a charge.
+    [[nodiscard]] bool is_written_by_run() const { return version != wakeups; }
+
     [[nodiscard]] LogTip tip() const {
         return {epoch.round,
                 version,

@@ -95,12 +95,19 @@ void Members::alive(const NodeId& node, Boot boot) {
     alive_[place] = true;
     gone_.erase(node);
     left_.erase(node);
+    silent_.erase(node);
 }
 
 void Members::gone(const NodeId& node) {
     if (node == self_) return;  // I1
     left_.erase(node);
     drop(node);
+}
+
+void Members::silent(const NodeId& node, BootTime now) {
+    if (node == self_) return;  // I1
+    gone(node);
+    silent_[node] = now;
 }
 
 void Members::left(const NodeId& node) {
@@ -114,12 +121,28 @@ void Members::drop(const NodeId& node) {
     alive_count_ -= alive_[place] ? 1U : 0U;
     alive_[place] = false;
     behind_.erase(node);
+    silent_.erase(node);
     gone_.insert(node);
 }
 
 bool Members::is_boot(const NodeId& node, Boot boot) const {
     const auto place = place_of(node);
     return place && boot_at(*place) == boot;
+}
+
+std::optional<Boot> Members::boot_of(const NodeId& node) const {
+    const auto place = place_of(node);
+    return place ? std::optional(boot_at(*place)) : std::nullopt;
+}
+
+bool Members::has_crashed(const NodeId& node, Boot boot) const {
+    if (const auto present = boot_of(node)) return *present > boot;
+    return gone_.contains(node) && !left_.contains(node) && !is_silent(node);
+}
+
+bool Members::is_awaited(const NodeId& node, Duration patience, BootTime now) const {
+    const auto since = silent_.find(node);
+    return since != silent_.end() && now < since->second + patience;
 }
 
 bool Members::is_gone(const NodeId& node, Boot boot, BootTime now) const {

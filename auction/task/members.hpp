@@ -1,6 +1,6 @@
 // Who belongs to the mesh and who is there, as the membership protocol told.
 //
-//   never met ──> alive <──> gone (dead, or left)
+//   never met ──> alive <──> gone (dead, silent, or left)
 //
 //   I1  This node is always there, with its present boot.
 //   I2  Who is alive is a guess, and nothing rests on it but who is asked first.
@@ -41,6 +41,7 @@ public:
 
     void alive(const NodeId& node, Boot boot);
     void gone(const NodeId& node);  // dead
+    void silent(const NodeId& node, BootTime now);
     void left(const NodeId& node);
     void lag(const NodeId& node, bool behind);  // with its disk or loop
 
@@ -58,8 +59,19 @@ public:
 
     [[nodiscard]] std::size_t count() const { return alive_count_; }
 
-    // Whether what this boot of the node did in memory is lost.
+    // Nothing unless the node is alive.
+    [[nodiscard]] std::optional<Boot> boot_of(const NodeId& node) const;
+
+    // Whether this boot of the node has ended, or cannot be reached.
     [[nodiscard]] bool is_gone(const NodeId& node, Boot boot, BootTime now) const;
+
+    // Whether a refused connection or a higher boot proves that this boot has ended.
+    [[nodiscard]] bool has_crashed(const NodeId& node, Boot boot) const;
+
+    [[nodiscard]] bool is_silent(const NodeId& node) const { return silent_.contains(node); }
+
+    // Whether the node was declared dead for its silence less than `patience` ago.
+    [[nodiscard]] bool is_awaited(const NodeId& node, Duration patience, BootTime now) const;
 
     // Whether the node cannot be reached, whatever its boot.
     [[nodiscard]] bool is_away(const NodeId& node, BootTime now) const;
@@ -127,9 +139,10 @@ private:
     std::vector<bool> alive_;                  // by number
     std::vector<bool> met_;                    // by number: ever
     std::size_t alive_count_ = 0;
-    std::set<NodeId> gone_;    // dead or left
-    std::set<NodeId> left_;    // of these
-    std::set<NodeId> behind_;  // alive, but slow
+    std::set<NodeId> gone_;              // dead, silent or left
+    std::set<NodeId> left_;              // of these
+    std::map<NodeId, BootTime> silent_;  // of these, and since when
+    std::set<NodeId> behind_;            // alive, but slow
     Seats seats_;
     bool votes_ = true;
     mutable std::set<NodeId> disagreeing_;

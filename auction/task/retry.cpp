@@ -19,15 +19,17 @@ std::size_t count_of(const Attempts& attempts, AttemptEnd end) {
                                                   [&](const Attempt& a) { return a.end == end; }));
 }
 
-// Each attempt knows the count before it, so attempts that were forgotten still count.
-std::size_t total_of(const Attempts& attempts, std::uint32_t Attempt::*before,
-                     std::initializer_list<AttemptEnd> ends) {
-    std::size_t total = 0;
-    for (const Attempt& attempt : attempts) {
-        total = std::max<std::size_t>(total, attempt.*before);
-        if (std::ranges::find(ends, attempt.end) != ends.end()) ++total;
-    }
-    return total;
+bool is_loss(AttemptEnd end) {
+    return end == AttemptEnd::crashed || end == AttemptEnd::lease_lost || end == AttemptEnd::left ||
+           end == AttemptEnd::superseded;
+}
+
+// The earlier attempt whose run goes on in this one. Null: there is none, or it is forgotten.
+const Attempt* continued_by(const Attempt& attempt, const Attempts& attempts) {
+    const auto found = std::find_if(attempts.rbegin(), attempts.rend(), [&](const Attempt& each) {
+        return each.epoch < attempt.epoch && each.node == attempt.node && each.run == attempt.run;
+    });
+    return attempt.run == 0 || found == attempts.rend() ? nullptr : &*found;
 }
 
 std::string last_reason(const Attempts& attempts) {
@@ -103,7 +105,9 @@ RetryLimits limits_in(const Attempts& attempts, const TaskSpec& spec) {
 
 void inherit(Attempt& attempt, const Attempts& earlier) {
     attempt.failures_before = static_cast<std::uint32_t>(failures_in(earlier));
-    attempt.lost_before = static_cast<std::uint32_t>(lost_in(earlier));
+    const Attempt* continued = continued_by(attempt, earlier);
+    attempt.lost_before = continued != nullptr ? continued->lost_before
+                                               : static_cast<std::uint32_t>(lost_in(earlier));
     attempt.retry = latest_limits(earlier);
     if (attempt.retry.is_set()) attempt.retry.since_ms = failing_since_ms(earlier);
 }
@@ -162,15 +166,24 @@ Attempts attempts_since(const Attempts& attempts, std::uint32_t life, const Epoc
     return since;
 }
 
+// Each attempt knows the counts before it, so attempts that were forgotten still count.
 std::size_t failures_in(const Attempts& attempts) {
-    return total_of(attempts, &Attempt::failures_before,
-                    {AttemptEnd::failed, AttemptEnd::run_limit});
+    std::size_t total = 0;
+    for (const Attempt& attempt : attempts) {
+        total = std::max<std::size_t>(total, attempt.failures_before);
+        if (attempt.end == AttemptEnd::failed || attempt.end == AttemptEnd::run_limit) ++total;
+    }
+    return total;
 }
 
 std::size_t lost_in(const Attempts& attempts) {
-    return total_of(
-        attempts, &Attempt::lost_before,
-        {AttemptEnd::crashed, AttemptEnd::lease_lost, AttemptEnd::left, AttemptEnd::superseded});
+    std::size_t total = 0;
+    for (const Attempt& attempt : attempts) {
+        if (continued_by(attempt, attempts) != nullptr) total = 0;
+        total = std::max<std::size_t>(total, attempt.lost_before);
+        if (is_loss(attempt.end)) ++total;
+    }
+    return total;
 }
 
 std::size_t rests_in(const Attempts& attempts) {

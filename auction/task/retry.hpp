@@ -30,7 +30,8 @@ struct Backoff {
 
 // The limits of the latest attempt that has some, or else those of the offer.
 [[nodiscard]] RetryLimits limits_in(const Attempts& attempts, const TaskSpec& spec);
-// Gives a new attempt the counts and the limits of the earlier ones that count.
+// Gives a new attempt the counts and the limits of the earlier ones that count. Set its `run`
+// first if it continues one.
 void inherit(Attempt& attempt, const Attempts& earlier);
 // Stores the limits that apply to a failure. `outage_for` is that of Fault.
 void set_limits(Attempt& failed, const TaskSpec& spec, const Retries& of_worker,
@@ -58,6 +59,7 @@ void set_limits(Attempt& failed, const TaskSpec& spec, const Retries& of_worker,
 [[nodiscard]] std::size_t failures_in(const Attempts& attempts);
 
 // Attempts that ended because the worker or its node vanished. A clean stop is not one of them.
+// A run that goes on under a later epoch was not lost, and neither were those that stood in for it.
 [[nodiscard]] std::size_t lost_in(const Attempts& attempts);
 
 // Attempts after which it rested: the failures, and the ones that were put off.
@@ -67,7 +69,7 @@ void set_limits(Attempt& failed, const TaskSpec& spec, const Retries& of_worker,
 [[nodiscard]] std::optional<BootTime> rest_left(const Attempts& attempts, Moment now);
 
 // Why the task must not be tried again; nothing when it may.  A task during which three different
-// nodes died is poison, whatever its attempts.
+// nodes crashed is poison, whatever its attempts.
 [[nodiscard]] std::optional<std::string> given_up(const Attempts& attempts, const TaskSpec& spec);
 
 // The stored reason of a task that is given up, which task_cause() reads.

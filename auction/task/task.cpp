@@ -40,8 +40,10 @@ bool Epoch::decode(Reader& in, Epoch& epoch) {
 }
 
 void TaskSpec::encode(Writer& out) const {
+    const bool keeps_worker = keep_worker != Duration{0};
+    const bool is_of_16 = key_scope || keeps_worker;
     const bool is_of_15 =
-        retry_for != Duration{0} || has_attempts || !order_key.empty() || key_scope;
+        retry_for != Duration{0} || has_attempts || !order_key.empty() || is_of_16;
     const bool has_links = is_of_15 || !sources.empty() || !ancestors.empty() || parent_life != 0 ||
                            is_requeued_alone || local_key;
     const bool has_start = has_waits() || has_links;
@@ -75,9 +77,10 @@ void TaskSpec::encode(Writer& out) const {
     if (has_kind) out.boolean(transient);
     if (has_start) write_fields(out, at_ms, after, when, check);
     if (has_links) {
-        const unsigned omitted = (is_of_15 ? 0U : 3U) + (key_scope ? 0U : 1U);
+        const unsigned omitted =
+            (is_of_15 ? 0U : 3U) + (is_of_16 ? 0U : 1U) + (keeps_worker ? 0U : 1U);
         write_all_but(omitted, out, sources, ancestors, parent_life, is_requeued_alone, retry_for,
-                      has_attempts, order_key, key_scope);
+                      has_attempts, order_key, key_scope, keep_worker);
     }
     if (local_key) out.text(*local_key);
 }
@@ -123,6 +126,7 @@ bool TaskSpec::decode(Reader& in, TaskSpec& spec) {
         if (links.remaining() > 0)
             read_fields(links, spec.retry_for, spec.has_attempts, spec.order_key);
         if (links.remaining() > 0) read_field(links, spec.key_scope);
+        if (links.remaining() > 0) read_field(links, spec.keep_worker);
     }
     if (in.remaining() > 0) spec.local_key = take_text(in, limits::name_bytes);
     if (fault_of(spec) != SpecFault::none) in.fail();
@@ -182,7 +186,7 @@ SpecFault fault_of(const TaskSpec& spec) {
     }
     if (!is_sane(spec.estimate) || !is_sane(spec.deadline) || !is_sane(spec.run_limit) ||
         spec.run_limit == Duration{0} || !is_sane(spec.bid_within) || !is_sane(spec.retry_for) ||
-        spec.bid_within > limits::bid_within_max) {
+        !is_sane(spec.keep_worker) || spec.bid_within > limits::bid_within_max) {
         return SpecFault::duration_out_of_range;
     }
     const bool turned = spec.backoff_max > Duration{0} && spec.backoff_max < spec.backoff_min;

@@ -121,6 +121,7 @@ struct TaskSpec {
     bool has_attempts = false;  // the offer has chosen `attempts_max`, although it is the default
     std::string order_key{};    // tasks with the same one run in the order of their offers
     std::optional<KeyScope> key_scope{};  // of a task with a key, from level 16
+    Duration keep_worker{};  // how long a silent worker keeps the task; zero: for its lease
 
     [[nodiscard]] bool is_named() const { return !key.empty() || !local_key.value_or("").empty(); }
 
@@ -275,8 +276,8 @@ enum class AttemptEnd : std::uint8_t {
     running,
     done,        // its result was accepted
     failed,      // the worker said so
-    crashed,     // the node died
-    lease_lost,  // it did not renew in time
+    crashed,     // the node's process ended
+    lease_lost,  // it fell silent, or did not renew in time
     left,        // the node left, or handed the task back
     run_limit,   // it took longer than the task's run limit
     declined,    // the node refused the award or did not answer

@@ -197,8 +197,8 @@ constexpr std::string_view policy_notes =
     "\"negotiate\": TIME, \"arbiter\": AGENT, \"escalate\": \"human\"}. A type under \"events\" "
     "may have \"contract\", \"keep\", \"notify\", \"max_lag\" and \"when_full\". The section "
     "\"storage\" sets the sizes of the pools. A skill under \"skills\" may have \"contract\", "
-    "\"prefer\", \"joint\", \"max_running\", \"rate\", \"per\", \"keep\" and \"stuck_after\". "
-    "docs/reference/policy.md explains each field.";
+    "\"prefer\", \"joint\", \"max_running\", \"rate\", \"per\", \"keep\", \"keep_worker\" and "
+    "\"stuck_after\". docs/reference/policy.md explains each field.";
 
 const std::vector<Command> policy_table{
     {.name = "apply",

@@ -115,7 +115,7 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
         if (view.state == gossip::MemberState::alive) {
             auctions.on_member_alive(view.id, view.boot(), now, out);
         } else if (view.state == gossip::MemberState::dead) {
-            auctions.on_member_gone(view.id, auction::Leaving::dead, now, out);
+            auctions.on_member_gone(view.id, auction::death_by(view.has_refused), now, out);
         } else if (view.state == gossip::MemberState::left) {
             auctions.on_member_gone(view.id, auction::Leaving::left, now, out);
         }
@@ -207,7 +207,8 @@ void NodeCore::Parts::on_member_change(const gossip::MemberChange& change, Momen
             auctions.on_member_alive(change.node, change.boot, now, out);
             return;
         case gossip::MemberState::dead:
-            auctions.on_member_gone(change.node, auction::Leaving::dead, now, out);
+            auctions.on_member_gone(
+                change.node, auction::death_by(change.cause == gossip::Cause::refused), now, out);
             return;
         case gossip::MemberState::left:
             auctions.on_member_gone(change.node, auction::Leaving::left, now, out);

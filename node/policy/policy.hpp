@@ -165,6 +165,16 @@ public:
         return found == stuck_after_.end() ? limits::stuck_after_default : found->second;
     }
 
+    // How long a silent worker keeps a task of the skill. Zero: the skill has no such rule.
+    [[nodiscard]] Duration keep_worker(std::string_view skill) const {
+        const auto found = worker_keeps_.find(skill);
+        return found == worker_keeps_.end() ? Duration{0} : found->second;
+    }
+
+    [[nodiscard]] bool needs_level_16() const {
+        return storage().drops_dead_letters.has_value() || !worker_keeps_.empty();
+    }
+
     [[nodiscard]] auction::Retries retries_of(std::string_view skill) const {
         const auto found = retries_.find(skill);
         return found == retries_.end() ? auction::Retries{} : found->second;
@@ -252,6 +262,7 @@ private:
     std::map<std::string, Duration, std::less<>> stuck_after_;  // by skill
     std::map<std::string, auction::Retries, std::less<>> retries_;
     std::map<std::string, Duration, std::less<>> task_keeps_;
+    std::map<std::string, Duration, std::less<>> worker_keeps_;
 };
 
 }  // namespace starling::node

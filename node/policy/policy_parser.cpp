@@ -44,9 +44,9 @@ Result<Condition> deferral_condition(std::string_view text) {
 std::vector<std::string> fields_governing(Governed what) {
     std::vector<std::string> fields{"contract"};
     if (what == Governed::tasks)
-        fields = {"contract",    "prefer", "max_running", "rate",      "per",
-                  "stuck_after", "keep",   "attempts",    "retry_for", "backoff_min",
-                  "backoff_max", "joint",  "joint_window"};
+        fields = {"contract",    "prefer", "max_running",  "rate",       "per",
+                  "stuck_after", "keep",   "attempts",     "retry_for",  "backoff_min",
+                  "backoff_max", "joint",  "joint_window", "keep_worker"};
     if (what == Governed::events)
         fields = {"contract", "keep", "max_lag", "notify", "within", "when_full"};
     return fields;
@@ -189,6 +189,8 @@ private:
                     take_joint(name, field, rules);
                 } else if (field == "stuck_after" && what == Governed::tasks) {
                     policy_.stuck_after_[name] = time_at(below(place, field), value);
+                } else if (field == "keep_worker" && what == Governed::tasks) {
+                    take_keep_worker(name, rules);
                 } else if (field == "keep" && what == Governed::tasks) {
                     take_task_keep(name, value);
                 } else if (is_retry_field(field) && what == Governed::tasks) {
@@ -230,6 +232,15 @@ private:
         const std::string place = below(below("skills", skill), "keep");
         const Duration keep = policy_.task_keeps_[skill] = time_at(place, value);
         if (keep < std::chrono::hours{1}) fault(place, "expected at least 1h");
+    }
+
+    void take_keep_worker(const std::string& skill, const Value& rules) {
+        const std::string place = below(below("skills", skill), "keep_worker");
+        const Duration keep = policy_.worker_keeps_[skill] = time_at(place, rules["keep_worker"]);
+        if (keep > limits::task_duration_max) fault(place, "expected at most 30d");
+        if (rules["max_running"].is_null() && rules["rate"].is_null()) return;
+        fault(place,
+              "a skill with max_running or rate cannot have it, because permits end after 10 s");
     }
 
     void take_retries(const std::string& skill, const std::string& field, const Value& value) {

@@ -15,6 +15,7 @@ starling_test(auction PROGRAM auction SOURCES
   matching_test.cpp
   messages_test.cpp
   open_rounds_test.cpp
+  outages_test.cpp
   participant_test.cpp
   parts_test.cpp
   proposer_test.cpp

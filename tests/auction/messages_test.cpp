@@ -237,6 +237,18 @@ TEST_CASE("every message decodes to what was encoded", "[auction][wire]") {
     }
 }
 
+TEST_CASE("the fields for outages survive the wire", "[auction][wire]") {
+    Decoder decoder;
+    CHECK(decoded<Renew>(decoder, encoded(Renew{task, epoch, 0, "", false, {}, true}))->is_plain);
+    CHECK(decoded<Inform>(decoder, encoded(Inform{task, epoch, Bytes{1}, {}, "", true}))->is_plain);
+    Record kept = record();
+    kept.spec.keep_worker = std::chrono::seconds{60};
+    if (GENERATE(false, true)) kept.spec.key_scope = KeyScope{7};
+    CHECK(decoded<Record>(decoder, encoded(kept)) == kept);
+    kept.spec.keep_worker = limits::task_duration_max + Duration{1};
+    CHECK_FALSE(decoded<Record>(decoder, encoded(kept)));
+}
+
 TEST_CASE("no prefix of a message is a message", "[auction][wire]") {
     Decoder decoder;
     for (const auto& [name, bytes] : samples()) {

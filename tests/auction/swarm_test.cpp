@@ -9,13 +9,19 @@ namespace {
 
 struct Swarm {
     Swarm(WorldOptions options, std::size_t most_down)
-        : world(options), rng(options.seed, 9), down_max(most_down) {
+        : world(options),
+          rng(options.seed, 9),
+          down_max(most_down),
+          has_long_runs(options.seed % 3 == 0) {
         for (std::size_t node = 0; node < options.nodes; ++node)
-            world.serve(node, "quote", 2, run());
+            world.serve(node, "quote", has_long_runs ? 16 : 2, run());
         world.run(300ms);
     }
 
-    Duration run() { return rng.between(Duration{1ms}, Duration{400ms}); }
+    // Every third seed has runs that outlast an outage.
+    Duration run() {
+        return rng.between(Duration{1ms}, has_long_runs ? Duration{4s} : Duration{400ms});
+    }
 
     std::size_t any() { return static_cast<std::size_t>(rng.below(nodes())); }
 
@@ -26,6 +32,7 @@ struct Swarm {
         if (!world.is_ready(node) || paused.contains(node)) return;
         TaskSpec spec = quote();
         if (rng.chance(1, 3)) spec.key = "key " + std::to_string(rng.below(20));
+        if (has_long_runs && rng.chance(1, 4)) spec.keep_worker = 7s;
         world.offer(node, spec);
     }
 
@@ -56,7 +63,7 @@ struct Swarm {
 
     void told(std::size_t node) {
         if (!paused.contains(node)) return;
-        world.declare_gone(node);
+        world.declare_gone(node, Leaving::silent);
     }
 
     void wake(std::size_t node) {
@@ -68,6 +75,7 @@ struct Swarm {
     World world;
     Rng rng;
     std::size_t down_max;
+    bool has_long_runs;
     std::set<std::size_t> down;
     std::set<std::size_t> paused;
 };

@@ -85,6 +85,7 @@ void World::restart(std::size_t node) {
     const auto electorate = host.disk.read(Table::meta, bytes_of("electorate"));
     setup.seats = seats_of(node, electorate ? electorate->front() : 0);
     host.core = std::make_unique<Auctions>(setup, host.disk, now());
+    if (options_.has_level_16) host.core->use_level_16();
     turn(node);
     for (std::size_t other = 0; other < hosts_.size(); ++other) {
         if (other == node) continue;
@@ -94,7 +95,7 @@ void World::restart(std::size_t node) {
         } else if (hosts_[other].boot.value > 0) {
             // The membership table of the disk knows it; nobody answers there.
             step(node, [&](Auctions& core, Moment when, Effects& out) {
-                core.on_member_gone(hosts_[other].id, Leaving::dead, when, out);
+                core.on_member_gone(hosts_[other].id, death_by(reachable), when, out);
             });
         }
     }
@@ -149,7 +150,7 @@ void World::isolate(std::size_t node) {
             if (!cuts_.contains({node, other})) return;
             const auto lose = [this](std::size_t at_node, std::size_t gone) {
                 step(at_node, [&](Auctions& core, Moment when, Effects& out) {
-                    core.on_member_gone(hosts_[gone].id, Leaving::dead, when, out);
+                    core.on_member_gone(hosts_[gone].id, Leaving::silent, when, out);
                 });
             };
             lose(node, other);
@@ -161,7 +162,7 @@ void World::isolate(std::size_t node) {
 void World::split(const std::set<std::size_t>& island) {
     const auto lose = [this](std::size_t at_node, std::size_t gone) {
         step(at_node, [&](Auctions& core, Moment when, Effects& out) {
-            core.on_member_gone(hosts_[gone].id, Leaving::dead, when, out);
+            core.on_member_gone(hosts_[gone].id, Leaving::silent, when, out);
         });
     };
     for (const std::size_t a : island) {

@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 
+import outage_contexts  # noqa: F401  # it adds its contexts
 import results
 import rival_contexts  # noqa: F401  # it adds its contexts
 from contexts import CONTEXTS, Context

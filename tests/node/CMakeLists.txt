@@ -58,6 +58,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   mail_calls_test.cpp
   mail_test.cpp
   marks_test.cpp
+  outages_test.cpp
   position_test.cpp
   questions_test.cpp
   reach_test.cpp

@@ -183,7 +183,7 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
     if (auto fault = foreign_policy(ask)) return fault;
     const auto next = Policy::parse(step.value);
     if (!next) return next.error();
-    if (next->storage().drops_dead_letters && mesh_level_.current() < level_16)
+    if (next->needs_level_16() && mesh_level_.current() < level_16)
         return mesh_level_.refusal(level_16, gossip_);
     if (auto fault = added_rule_without_effect(step.value, stored)) return fault;
     for (const auto& [name, place] : next->contracts()) {

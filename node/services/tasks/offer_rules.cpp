@@ -41,6 +41,7 @@ void renew_subtask_options(auction::TaskSpec& stored, const auction::TaskSpec& o
     stored.retry_for = offered.retry_for;
     stored.backoff_min = offered.backoff_min;
     stored.backoff_max = offered.backoff_max;
+    stored.keep_worker = offered.keep_worker;
     stored.require = offered.require;
     stored.bid_within = offered.bid_within;
     if (offered.prefer) stored.prefer = offered.prefer;

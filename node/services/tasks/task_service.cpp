@@ -49,13 +49,14 @@ bool TaskService::refuses_offer(CallId call, const std::string& skill, const Val
     return fault.has_value();
 }
 
-// The offer keeps the policy's `prefer`, so that every later runner ranks by the same rule.
+// The offer keeps the policy's `prefer` and `keep_worker`, so that all nodes apply the same rule.
 std::optional<auction::TaskSpec> TaskService::checked_spec(CallId call, const TaskOffer& offer,
                                                            const Turn& turn) {
     auto spec = spec_of(offer);
     if (!spec) turn.out.answer(call, Failed{spec.error()});
     if (!spec || refuses_offer(call, offer.skill, offer.payload, turn)) return std::nullopt;
     if (!spec->prefer) spec->prefer = rules_.policy().preference_of(offer.skill);
+    spec->keep_worker = rules_.policy().keep_worker(offer.skill);
     return std::move(*spec);
 }
 
