@@ -14,6 +14,7 @@ target_sources(starling_sim PRIVATE
   clients/claim_load.cpp
   clients/ask_load.cpp
   clients/conflict_load.cpp
+  clients/trip_load.cpp
   clients/update_load.cpp
   clients/bank_load.cpp
   clients/bid_load.cpp

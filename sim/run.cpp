@@ -57,6 +57,7 @@
 #include "sim/clients/task_load.hpp"
 #include "sim/clients/task_survey.hpp"
 #include "sim/clients/token_load.hpp"
+#include "sim/clients/trip_load.hpp"
 #include "sim/clients/update_load.hpp"
 #include "sim/clients/upgrade_load.hpp"
 #include "sim/clients/vote_load.hpp"
@@ -193,6 +194,7 @@ struct Programs {
           large(step_setup(plan, plan.load.large, lost, retention), plan, findings),
           schedules(load_setup(plan, plan.load.schedules, writes_settle), plan, findings),
           gates(step_setup(plan, plan.load.limited, lost, retention), plan, findings),
+          trips(step_setup(plan, plan.load.trips, lost, retention), plan, onlookers.ids, findings),
           progress(progress_setup(plan), plan, findings),
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
@@ -203,7 +205,8 @@ struct Programs {
                 &mail,      &watches, &members,      &names,    &bids,     &retries,   &asks,
                 &questions, &votes,   &reservations, &features, &tokens,   &steps,     &marks,
                 &expiries,  &choices, &walls,        &fleet,    &bank,     &outputs,   &large,
-                &schedules, &gates,   &progress,     &updates,  &deploys,  &rivals,    &budgets};
+                &schedules, &gates,   &progress,     &updates,  &deploys,  &rivals,    &budgets,
+                &trips};
     }
 
     Survey survey;
@@ -245,6 +248,7 @@ struct Programs {
     LargeLoad large;
     ScheduleLoad schedules;
     GateLoad gates;
+    TripLoad trips;
     ProgressLoad progress;
     WatchLoad watches;
     MemberWatch members;

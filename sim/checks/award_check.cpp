@@ -42,7 +42,8 @@ void AwardCheck::on_traced(std::uint32_t host, const TraceRecord& record, Durati
     if (record.event != Event::task_agreed) return;
     // What is traced in a turn comes behind all that was heard in it.
     const auto stopped = stopped_.find(key);
-    if (stopped == stopped_.end() || stopped->second != now) leases_.set(key, now, lease_within);
+    const bool is_stopped = stopped != stopped_.end() && stopped->second == now;
+    if (!is_stopped && !kept_.contains(key.second)) leases_.set(key, now, lease_within);
     findings_.looked(leases_are_watched);
     findings_.looked(awards_are_agreed);
     const auto round = static_cast<std::uint32_t>(record.fields[1]);
@@ -176,6 +177,7 @@ void AwardCheck::judge_bids(Duration now) {
 void AwardCheck::on_award_said(const Told& frame, const auction::AcceptProposal& message) {
     const std::uint64_t task = message.record.id.prefix();
     awarded_.insert_or_assign({task, message.epoch}, frame.peer);
+    if (message.record.spec.keep_worker > Duration{0}) kept_.insert(task);
     for (const std::uint64_t bid : {task, message.bid.prefix()}) {
         bids_.clear({frame.host, frame.peer.prefix(), bid});
     }

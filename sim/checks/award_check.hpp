@@ -7,7 +7,8 @@
 //                         this epoch, and no other
 //   bids_are_answered     who bids for a task that its runner gave to another is told so, or is
 //                         given another task
-//   leases_are_watched    a runner that hears no renewal for lease_within does something about it
+//   leases_are_watched    a runner that hears no renewal for lease_within does something about it,
+//                         unless the task has a `keep_worker`
 //   results_are_reported  whoever reported a result reports it again within report_within until it
 //                         is told that the result counts, or does not; and after it started again,
 //                         unless its disk was lost or put back
@@ -83,6 +84,7 @@ private:
     Fitness fitness_;
     std::set<Agreement> agreed_;
     std::map<std::pair<std::uint64_t, auction::Epoch>, NodeId> awarded_;  // task, epoch: winner
+    std::set<std::uint64_t> kept_;  // tasks with a keep_worker
     Dues<Key> leases_;
     Dues<Key> reports_;
     Dues<Bid> bids_;

@@ -197,6 +197,8 @@ constexpr auto fields = std::to_array<PlanField>({
     rate<load, &Load::limited>({"load", "limited"}),
     rate<load, &Load::progress>({"load", "progress"}),
     time<load, &Load::progress_within>({"load", "progress_within"}, 0s, 1h),
+    rate<load, &Load::trips>({"load", "trips"}),
+    time<load, &Load::keep_worker>({"load", "keep_worker"}, 0s, 1h),
     share<load, workers, &Workers::fail>({"workers", "fail"}),
     share<load, workers, &Workers::silent>({"workers", "silent"}),
     share<load, workers, &Workers::late>({"workers", "late"}),

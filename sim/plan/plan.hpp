@@ -72,6 +72,8 @@ struct Load {
     std::uint32_t limited = 0;       // tasks of skills that the policy limits
     std::uint32_t progress = 0;      // jobs of every kind, which must end during a fault
     Duration progress_within = std::chrono::seconds{15};  // not a rate: see deadlines.hpp
+    std::uint32_t trips = 0;  // tasks without steps that outlast an outage
+    Duration keep_worker{};   // not a rate: the policy of their skill
 };
 
 // A kind of operation as people name it.

@@ -11,7 +11,8 @@
 //           ──> in one of four: durable tasks (swarm_steps.hpp)
 //           ──> in one of five each: marks, and keys that expire (swarm_fading.hpp)
 //           ──> in one of ten: a rolling upgrade (swarm_upgrade.hpp)
-//           ──> in about a tenth each: large values, schedules, limited skills (swarm_services.hpp)
+//           ──> in about a tenth each: large values, schedules, limited skills and trips
+//               (swarm_services.hpp)
 //           ──> in two of five: concurrent updates, patches and deletes (swarm_services.hpp)
 //           ──> in one of thirty each: a removal, or a forced recovery (swarm_losses.hpp)
 //           ──> in one of sixteen: a disk hangs or a link breaks for long (swarm_lasting.hpp)

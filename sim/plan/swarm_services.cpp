@@ -27,6 +27,7 @@ void add_services(Plan& plan, Focus focus, Rng rng) {
     load.joint = focus == Focus::joint || (load.bids > 0 && may_set_policy && rng.chance(1, 2));
     if (focus == Focus::none && load.edits > 0 && rng.chance(1, 2))
         load.updates = static_cast<std::uint32_t>(scaled(rng, 500, 2000));
+    load.trips = focus == Focus::none ? rate(200, 600) : 0;
 }
 
 }  // namespace starling::sim

@@ -1,6 +1,6 @@
-// Large values, schedules, limited skills and updates in the plans of the swarm. Their clients are
-// sim/clients/large_load.hpp, sim/clients/schedule_load.hpp, sim/clients/gate_load.hpp and
-// sim/clients/update_load.hpp.
+// Large values, schedules, limited skills, updates and trips in the plans of the swarm. Their
+// clients are large_load.hpp, schedule_load.hpp, gate_load.hpp, update_load.hpp and trip_load.hpp
+// in sim/clients.
 //
 // Pure functions: thread safe.
 #pragma once

@@ -115,9 +115,10 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
                                   records, events, mail, subjects, bids, joint, asks, questions,
                                   votes, conflicts, updates, reservations, features, tokens, steps,
                                   marks, expiries, walls, fleet, transactions, outputs, deploys,
-                                  budgets, large, schedules, limited, progress, job_within] = load;
+                                  budgets, large, schedules, limited, progress, job_within, trips,
+                                  keep_worker] = load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
-    CHECK(plan_fields().size() == 6 + 11 + 8 + 9 + 15 + 35 + 5);
+    CHECK(plan_fields().size() == 6 + 11 + 8 + 9 + 15 + 37 + 5);
 
     Plan before = drawn_plan(100);
     before.faults.clear();
@@ -153,7 +154,7 @@ TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
         "joint=0 asks=0/s questions=0/s votes=0/s reservations=0/s "
         "features=0/s tokens=0/s steps=0/s marks=0/s expiries=0/s walls=0/s fleet=0/s "
         "transactions=0/s outputs=0/s deploys=0/s budgets=0/s large=0/s schedules=0/s "
-        "limited=0/s progress=0/s progress_within=15s\n"
+        "limited=0/s progress=0/s progress_within=15s trips=0/s keep_worker=0s\n"
         "[workers]  fail=5% silent=0% late=0% twice=0% poison=0%\n"
         "[at 12.5s] crash node 3 for 4s\n"
         "[at 13s]   partition {1,2} | {3-5} one-way for 10s\n"

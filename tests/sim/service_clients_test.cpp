@@ -1,10 +1,12 @@
-// Each invariant of the clients of large values, schedules and limited skills is broken on purpose.
+// Each invariant of the clients of large values, schedules, limited skills and trips is broken on
+// purpose.
 #include "node/calls/state.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/schedule_times.hpp"
 #include "sim/clients/gate_load.hpp"
 #include "sim/clients/large_load.hpp"
 #include "sim/clients/schedule_load.hpp"
+#include "sim/clients/trip_load.hpp"
 #include "sim/world/voter_policy.hpp"
 #include "tests/sim/desk.hpp"
 
@@ -20,6 +22,9 @@ namespace {
 template <class Load>
 struct Played {
     explicit Played(Duration until) : load(setup_of(1000, until, 60s), plan(), findings) {}
+
+    Played(Duration until, const Plan& given)
+        : load(setup_of(1000, until, 60s), given, {NodeId{}, NodeId{}}, findings) {}
 
     static Plan plan() {
         Plan made;
@@ -48,14 +53,17 @@ struct Played {
         now = end;
     }
 
-    void assign(const std::string& skill, const Value& payload, const std::string& key,
-                std::uint32_t round = 1) {
+    // Returns the epoch of the award.
+    std::string assign(const std::string& skill, const Value& payload, const std::string& key,
+                       std::uint32_t round = 1, TaskStop stop = TaskStop::none) {
         detail::EpochToken epoch{};
         epoch.round = round;
         node::AssignmentNews news;
         news.assignment = {{key, detail::text_of(epoch)}, skill, payload, key, ""};
+        news.stop = stop;
         const Asked worker = desk.all_of<node::TaskServeAsk>().front();
         load.on_answer(worker.host, worker.call, encoded(node::Ok{news}), false, now);
+        return news.assignment.award.epoch;
     }
 
     Names end() {
@@ -169,6 +177,50 @@ TEST_CASE("a skill that exceeds its limits, or starts no task, is found", "[sim]
     Played<GateLoad> mesh(1s);
     mesh.on<node::TaskOfferAsk>([](const auto&) { return TaskInfo{}; });
     CHECK(mesh.end() == Names{"held_tasks_start"});
+}
+
+TEST_CASE("a trip that is blamed, moved, repeated or left undone is found", "[sim][trips]") {
+    Plan plan = Played<TripLoad>::plan();
+    plan.buggify = false;
+    plan.healed_at = 1s;
+    plan.load.keep_worker = 1h;
+    Played<TripLoad> mesh(5s, plan);
+    TaskInfo shown;
+    shown.id = "trip";
+    shown.state = TaskState::done;
+    shown.attempts.emplace_back().outcome = "done";
+    mesh.on<node::WriteAsk>([](const auto&) { return Written{"1", 1}; });
+    mesh.on<node::TaskOfferAsk>([&](const auto&) { return shown; });
+    mesh.on<node::TaskShowAsk>([&](const auto&) { return shown; });
+    mesh.run_to(10s);
+    mesh.assign("trip", {}, "trip");
+    Names expected;
+    SECTION("done") {}
+    SECTION("blamed") {
+        shown.attempts[0].outcome = "crashed";
+        expected = {"silence_is_no_crash"};
+    }
+    SECTION("moved") {
+        shown.attempts[0].outcome = "lease_lost";
+        expected = {"kept_runs_stay"};
+    }
+    SECTION("repeated") {
+        mesh.assign("trip", {}, "trip", 2);
+        expected = {"one_run_goes_on"};
+    }
+    SECTION("the first run is stopped") {
+        mesh.assign("trip", {}, "trip", 2);
+        shown.state = TaskState::running;
+        shown.attempts[0].epoch = mesh.assign("trip", {}, "trip", 1, TaskStop::lost);
+        mesh.run_to(11s);
+        shown.state = TaskState::done;
+        expected = {"oldest_runs_go_on"};
+    }
+    SECTION("undone") {
+        shown.state = TaskState::dead;
+        expected = {"trips_end"};
+    }
+    CHECK(mesh.end() == expected);
 }
 
 }  // namespace

@@ -93,8 +93,8 @@ TEST_CASE("a few swarm plans remove a host or force a recovery", "[sim][swarm]")
     CHECK(plans <= 180);
 }
 
-TEST_CASE("some swarm plans have large values, schedules or limited skills", "[sim][swarm]") {
-    for (const auto rate : {&Load::large, &Load::schedules, &Load::limited}) {
+TEST_CASE("some swarm plans have large values, schedules, limits or trips", "[sim][swarm]") {
+    for (const auto rate : {&Load::large, &Load::schedules, &Load::limited, &Load::trips}) {
         std::size_t plans = 0;
         for (std::uint64_t seed = 0; seed < 800; ++seed) {
             if (swarm_plan(options_of(seed))->load.*rate > 0) ++plans;
