@@ -26,6 +26,14 @@ bool is_successor(const Work& work, const Epoch& epoch, const Members& members, 
            !members.is_gone(epoch.granter, epoch.boot, now);
 }
 
+// A coordinator that was away can outbid its own successor, whose worker may be at work.
+bool has_foreign_run(const Work& work) {
+    if (work.attempts.empty()) return false;
+    const Attempt& last = work.attempts.back();
+    return last.end == AttemptEnd::running && last.epoch.life() == work.epoch().life() &&
+           last.epoch.granter != work.epoch().granter;
+}
+
 }  // namespace
 
 bool Announcer::is_own(const Epoch& epoch) const {
@@ -230,6 +238,7 @@ void Announcer::follow_intent(Work& work, Moment now, Effects& out) {
         !given_up(counted_attempts(work), work.record.spec)) {
         work.intent = Intent::award;
     }
+    if (work.intent == Intent::award && has_foreign_run(work)) work.intent = Intent::resume;
     const bool runs = work.intent == Intent::award || work.intent == Intent::resume;
     if (runs && (store_head(work, now, out) || award_returned(work, now, out))) return;
     switch (work.intent) {

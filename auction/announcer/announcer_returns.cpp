@@ -9,6 +9,16 @@
 namespace starling::auction {
 namespace {
 
+// An earlier coordinator may have continued the run under an epoch that it could not report.
+Epoch known_epoch_of(const Work& work, const NodeId& node, const Epoch& epoch) {
+    if (epoch >= work.epoch() || find_attempt(work.attempts, epoch) != nullptr) return epoch;
+    Epoch known = epoch;
+    for (const Attempt& each : work.attempts) {
+        if (each.node == node && each.epoch < epoch) known = each.epoch;
+    }
+    return known;
+}
+
 // Runs are numbered, and only a lower number displaces a higher one, so two never take turns.
 bool may_continue(const Work& work, const NodeId& node, const Epoch& epoch) {
     const bool seeks_result = work.intent == Intent::award || work.intent == Intent::resume;
@@ -29,6 +39,7 @@ bool may_continue(const Work& work, const NodeId& node, const Epoch& epoch) {
 
 // Returns whether the run may get the task back. REQUIRES: it has said that it is plain.
 bool Announcer::on_return(Work& work, const NodeId& node, Epoch epoch, Moment now, Effects& out) {
+    epoch = known_epoch_of(work, node, epoch);
     // A permit belongs to one run, and that of a silent one ends.
     if (gated_.contains(work.record.spec.skill) || !may_continue(work, node, epoch)) return false;
     if (work.winner && work.winner->node == node) return true;  // its award is on the way

@@ -423,6 +423,11 @@ Verdict Custodian::on_renew(const NodeId& from, const Renew& message, Effects& o
         entry != nullptr && entry->accepted && entry->held->outcome.origin != message.epoch;
     const auto verdict = over ? RenewVerdict::over : RenewVerdict::unknown;
     out.send(from, Renewed{message.task, message.epoch, verdict});
+    // The present runner need not be a custodian, and then the worker would never ask it.
+    if (entry != nullptr && !entry->accepted && message.epoch < entry->highest) {
+        out.send(from, Informed{message.task, message.epoch, InformVerdict::elsewhere,
+                                entry->highest.granter});
+    }
     return over ? Verdict::stale : Verdict::unknown_task;
 }
 

@@ -99,7 +99,7 @@ Verdict Participant::on_cfp(const NodeId& from, const Cfp& message, Moment now, 
     const auto job = jobs_.find(message.task);
     if (job != jobs_.end() && message.epoch > job->second.epoch) {
         const auto& report = job->second.report;
-        if (!report || report->result) {
+        if (report ? report->result.has_value() : !job->second.told) {  // I6
             propose(from, message, report ? Standing::finished : Standing::running, out);
             return Verdict::done;
         }
@@ -281,7 +281,7 @@ Verdict Participant::accept_again(Job& job, const NodeId& from, const AcceptProp
                                   Moment now, Effects& out) {
     if (message.epoch < job.epoch) return Verdict::stale;
     const bool later = message.epoch > job.epoch;
-    const bool has_ended = job.report ? !job.report->result : job.told && message.boot == Boot{};
+    const bool has_ended = job.report ? !job.report->result : job.told;
     if (later && has_ended) {
         decline(from, message, out);
         return Verdict::refused;

@@ -247,8 +247,16 @@ void Participant::send_report(Job& job, const NodeId& to, Effects& out) {
 Verdict Participant::on_informed(const NodeId& from, const Informed& message, Moment now,
                                  Effects& out) {
     const auto known = jobs_.find(message.task);
-    if (known == jobs_.end() || !known->second.report) return Verdict::unknown_task;
+    if (known == jobs_.end()) return Verdict::unknown_task;
     Job& job = known->second;
+    if (!job.report) {  // a custodian's answer to a renewal
+        const bool is_news = message.verdict == InformVerdict::elsewhere &&
+                             message.epoch == job.epoch && message.runner != job.runner;
+        if (!is_news || !job.record.rank_of(from)) return Verdict::unknown_task;
+        job.runner = message.runner;
+        out.send(job.runner, Renew{message.task, job.epoch, 0, {}, false, {}, job.is_plain()});
+        return Verdict::done;
+    }
     const bool same = message.epoch >= job.given && message.epoch <= job.epoch;
     if (!same) return Verdict::stale;
     if (!job.report->result) {

@@ -219,10 +219,12 @@ Verdict Participant::on_quote_wanted(const NodeId& from, const QuoteWanted& mess
     make_way(message.task, message.epoch, out);
     drop_stale_award(message.task, message.epoch, now.boot_time);
     const auto known = jobs_.find(message.task);
-    const bool has_task = known != jobs_.end() && message.epoch > known->second.epoch &&
+    const bool winds_down = known != jobs_.end() && known->second.told && !known->second.report;
+    const bool has_task = known != jobs_.end() && !winds_down &&
+                          message.epoch > known->second.epoch &&
                           (!known->second.report || known->second.report->result);
     if (!has_task) {
-        QuoteRoom room{!refuses_new_ && running_count() < limits::assignments};
+        QuoteRoom room{!refuses_new_ && !winds_down && running_count() < limits::assignments};
         const TaskSpec& spec = message.spec;
         if (!message.task.is_zero() && claims_.may_prefer_other({spec.priority, true})) {
             for (const auto& [id, worker] : workers_) {

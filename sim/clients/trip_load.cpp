@@ -88,7 +88,7 @@ void TripLoad::on_stop(std::uint32_t host, const Award& award) {
     if (has_only_outages_ && runs.size() > 1) {
         const bool is_wronged =
             runs.front().epoch == award.epoch && is_calm_around(runs.front().since);
-        // The stop may also come from a run that was even older, or has finished the task.
+        // Only the first run outranks all others, and only while the task has not ended.
         const auto on_shown = [this, host, is_wronged, award](const Result<TaskInfo>& info) {
             if (!info || info->state != TaskState::running || info->attempts.empty()) return;
             check(oldest_runs_go_on, !is_wronged || info->attempts.front().epoch != award.epoch,

@@ -32,6 +32,8 @@ public:
 
     TripLoad(const LoadSetup& setup, const Plan& plan, std::vector<NodeId> ids, Findings& findings);
 
+    void conclude(Duration /*now*/) override {}  // the responses to the survey are judged at once
+
 private:
     struct Run {
         std::uint32_t host = 0;

@@ -1,6 +1,7 @@
 // Workers that fall silent and return: silence is no crash, and need not cost a run.
 #include "auction/task/retry.hpp"
 #include "tests/auction/world.hpp"
+#include "tests/support/effort.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -201,6 +202,27 @@ TEST_CASE("of two runs that return, the older one goes on", "[auction][outages]"
     Numbers stopped = world.stopped_runs();
     std::ranges::sort(stopped);
     CHECK(stopped == Numbers{1, 2});
+}
+
+TEST_CASE("the first run outlasts random outages of any nodes", "[auction][outages]") {
+    for (std::uint64_t seed = 1; seed <= effort(600); ++seed) {
+        Rng rng(seed);
+        Outage world(long_task(rng.chance(1, 4) ? 6s : 0s), rng.below(7));
+        for (const std::size_t node : {bob, dan, fay}) world.serve(node, "quote", 1, {});
+        for (int outage = 0; outage < 4; ++outage) {
+            if (rng.chance(1, 2)) world.isolate(rng.below(7));
+            world.cut_off(rng.chance(1, 2) ? first : rng.below(7),
+                          rng.between(Duration{1s}, Duration{9s}));
+            world.run(rng.between(Duration{100ms}, Duration{5s}));
+        }
+        world.run(10s);
+        CAPTURE(seed, world.describe(world.task));
+        const Numbers stopped = world.stopped_runs();
+        CHECK(std::ranges::count(stopped, 0U) == 0);
+        CHECK(stopped.size() == world.runs.size() - 1);
+        world.finish(first, world.runs[0], Bytes{1});
+        world.check_done_by(first);
+    }
 }
 
 TEST_CASE("a run is fenced if either run has written to the step log", "[auction][outages]") {

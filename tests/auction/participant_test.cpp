@@ -318,9 +318,11 @@ TEST_CASE("a winner whose runner does not know the task asks its custodians",
     parts.participant.worker_waiting("quote", WorkerId{1}, BootTime{1h});
     parts.participant.on_accept(bob, award_of(1), at(0s), parts.out);
     const Epoch epoch = epoch_of(1, bob);
-    parts.participant.on_renewed(bob, {task(1), epoch, RenewVerdict::unknown}, at(1s), parts.out);
     parts.out.clear();
-    parts.participant.on_tick(at(2s), parts.out);
+    parts.participant.on_renewed(bob, {task(1), epoch, RenewVerdict::unknown}, at(1s), parts.out);
+    CHECK(parts.out.outgoing().size() == 3);
+    parts.out.clear();
+    parts.participant.on_tick(at(3s), parts.out);
     CHECK(parts.out.outgoing().size() == 3);
     const NodeId stranger = node(9);
     parts.participant.on_renewed(stranger, {task(1), epoch, RenewVerdict::over}, at(3s), parts.out);
