@@ -344,7 +344,9 @@ TEST_CASE("a forwarder can neither read, change nor replay a frame", "[routes]")
     world.run(30ms);
     REQUIRE_FALSE(seen.empty());
     for (const Packet& packet : seen) {
-        CHECK(std::ranges::search(packet.sealed, ByteView(secret).first(6)).empty());
+        const Bytes& sealed = packet.sealed;
+        CHECK(std::search(sealed.begin(), sealed.end(), secret.begin(), secret.begin() + 6) ==
+              sealed.end());
         CHECK_FALSE(routes::Seals(world.setup_of(1)).open({world.id(0), packet.boot}, packet));
         const Bytes bytes = encoded(packet);
         for (std::size_t bit = 0; bit < 8 * bytes.size(); ++bit) {
