@@ -2318,6 +2318,8 @@ export type Member = {
    * is not ephemeral.
    */
   ephemeral_ms: number | null;
+  /** Its hops in the map. It is empty without a map, or if the map has no path to it. */
+  hops: MemberHop[];
   /** The node's id. */
   id: string;
   /** How often the member has refuted its death since it started. */
@@ -2343,6 +2345,11 @@ export type Member = {
   state: MemberState;
   /** The member is a voter whose seat is vacant, so it does not vote. */
   vacant: boolean;
+  /**
+   * The ids of the members that forward the serving node's frames to it, in order. It is empty if
+   * the way is direct, or if none is known.
+   */
+  via: string[];
   /** The node is a voter. */
   voter: boolean;
 };
@@ -2357,6 +2364,14 @@ export type MemberEvent = {
   member?: Member;
   /** The kind of event. */
   phase: Phase;
+};
+
+/** A direct connection of a member, over which it forwards frames for others. */
+export type MemberHop = {
+  /** The id of the member at its other end. */
+  id: string;
+  /** Its round trip, in microseconds. */
+  round_trip_us: number;
 };
 
 /** The levels that a member's release supported when the member last started. */
@@ -2887,7 +2902,7 @@ export type OverviewNode = {
   id: string;
   /** The time since the last direct contact. */
   last_heard_ms: number | null;
-  /** The ids of the nodes that it is connected to; empty above 12 members. */
+  /** The ids of the nodes that it is directly connected to; empty above 12 members. */
   links: string[];
   /** Its name, or the first eight digits of its id. */
   name: string;
@@ -3444,6 +3459,8 @@ export type Status = {
   failures_tolerated: number;
   /** The free space on the disk of the data directory; null until it is measured. */
   free_bytes: number | null;
+  /** Direct links do not suffice, so the members share their hops and compute paths. */
+  has_map: boolean;
   /** The size of the change log. */
   history_bytes: number;
   /** The size limit of the change log. */
@@ -3478,6 +3495,8 @@ export type Status = {
   removed_voters: number;
   /** How often the root key or the cluster secret has been replaced. */
   rotations: number;
+  /** The number of its links that pass through other members. */
+  routed_links: number;
   /** The number of live nodes that may become voters. */
   spares: number;
   /** Likewise, the members that fell silent while their disks were stalled. */
