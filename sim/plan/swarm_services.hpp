@@ -1,6 +1,5 @@
 // Large values, schedules, limited skills, updates and trips in the plans of the swarm. Their
-// clients are large_load.hpp, schedule_load.hpp, gate_load.hpp, update_load.hpp and trip_load.hpp
-// in sim/clients.
+// clients are in sim/clients.
 //
 // Pure functions: thread safe.
 #pragma once

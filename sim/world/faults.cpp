@@ -35,6 +35,20 @@ Release release_of(const Fault& fault) {
     return fault.kind == FaultKind::upgrade ? Release::new_one : Release::old_one;
 }
 
+void strike_links(Network& network, const Fault& fault) {
+    if (fault.kind == FaultKind::cut || fault.kind == FaultKind::clog)
+        return network.cut(fault.number, fault.left, fault.right, fault.direction);
+    if (fault.kind == FaultKind::narrow) return network.narrow(fault);
+    network.hamper(fault);
+}
+
+void repair_links(Network& network, const Fault& fault, Duration now) {
+    if (fault.kind == FaultKind::cut) return network.heal(fault.number, now);
+    if (fault.kind == FaultKind::clog) return network.unclog(fault.number, now);
+    if (fault.kind == FaultKind::narrow) return network.widen(fault, now);
+    network.relieve(fault, now);
+}
+
 }  // namespace
 
 std::uint32_t World::inject(Fault fault) {
@@ -125,23 +139,19 @@ bool World::strike(const Fault& fault) {
         case FaultKind::upgrade:
         case FaultKind::roll_back:
             return strike_process(fault);
-        case FaultKind::cut:
-        case FaultKind::clog:
-            network_.cut(fault.number, fault.left, fault.right, fault.direction);
-            return true;
-        case FaultKind::narrow:
-            network_.narrow(fault);
-            return true;
         case FaultKind::break_links:
             network_.break_connections(fault.host, now_);
             return true;
+        case FaultKind::cut:
+        case FaultKind::clog:
+        case FaultKind::narrow:
         case FaultKind::delay:
         case FaultKind::lose:
         case FaultKind::duplicate:
         case FaultKind::reorder:
         case FaultKind::replay:
         case FaultKind::flip:
-            network_.hamper(fault);
+            strike_links(network_, fault);
             return true;
         case FaultKind::stall_disk:
             hosts_.at(fault.host)->stall_disk(end_of(fault));
@@ -241,21 +251,15 @@ bool World::repair(const Fault& fault) {
         case FaultKind::roll_back:
             return repair_process(fault);
         case FaultKind::cut:
-            network_.heal(fault.number, now_);
-            return true;
-        case FaultKind::narrow:
-            network_.widen(fault, now_);
-            return true;
         case FaultKind::clog:
-            network_.unclog(fault.number, now_);
-            return true;
+        case FaultKind::narrow:
         case FaultKind::delay:
         case FaultKind::lose:
         case FaultKind::duplicate:
         case FaultKind::reorder:
         case FaultKind::replay:
         case FaultKind::flip:
-            network_.relieve(fault, now_);
+            repair_links(network_, fault, now_);
             return true;
         case FaultKind::remove:
         case FaultKind::leave_forever:
