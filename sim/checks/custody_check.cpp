@@ -1,5 +1,7 @@
 #include "sim/checks/custody_check.hpp"
 
+#include "gossip/messages.hpp"
+
 #include <algorithm>
 #include <string>
 
@@ -31,7 +33,8 @@ CustodyCheck::CustodyCheck(std::vector<NodeId> ids, Findings& findings)
       findings_(findings),
       fitness_(static_cast<std::uint32_t>(ids_.size())),
       ending_(ids_.size()),
-      batches_(ids_.size()) {
+      batches_(ids_.size()),
+      silent_(ids_.size()) {
     for (const char* each :
          {grants_rise, results_go_to_winners, task_ends_are_kept, custodians_look_after}) {
         findings_.expect(each);
@@ -45,6 +48,11 @@ void CustodyCheck::on_traced(std::uint32_t host, const TraceRecord& record, Dura
     }
     if (record.event == Event::keys_dropped) drop_keys(host);
     if (!members_changed(record.event)) return;
+    silent_[host].erase(record.fields[0]);
+    if (record.event == Event::member_dead &&
+        record.fields[3] == static_cast<std::uint64_t>(gossip::Cause::silent)) {
+        silent_[host].emplace(record.fields[0], now);
+    }
     for (const Key& key : dues_.within({host, 0}, {host, custody_tasks_last})) look_again(key, now);
 }
 
@@ -53,6 +61,7 @@ void CustodyCheck::on_started(std::uint32_t host, Boot, Duration now) {
     // What was not durable is lost.
     for (const std::uint64_t task : ending_[host]) kept_[{host, task}].ends_with.reset();
     ending_[host].clear();
+    for (auto& [member, since] : silent_[host]) since = now;  // a new process waits afresh
     for (const Key& key : dues_.within({host, 0}, {host, custody_tasks_last})) {
         dues_.set(key, now, look_within_of_start);
     }
@@ -152,6 +161,8 @@ void CustodyCheck::on_heard(const Told& frame) {
         if (const auto message = decoded<auction::RecordTask>(decoder_, frame.body)) {
             const Key key{frame.host, message->record.id.prefix()};
             if (!message->record.spec.key.empty()) keyed_.insert(key.second);
+            const Duration keep_worker = message->record.spec.keep_worker;
+            if (keep_worker > Duration{0}) keep_worker_[key.second] = keep_worker;
             on_asked(key, message->epoch);
             on_life(key, message->record.home);
             if (message->known) kept_[key].origins.insert(message->known->outcome.origin);
@@ -202,7 +213,7 @@ void CustodyCheck::on_time(Duration now) {
     while (const auto due = dues_.take_due(now)) {
         const auto [host, task] = due->key;
         const auto fit = fitness_.fit_since(host);
-        if (!fit || *fit > due->since || kept_[due->key].runs) {
+        if (!fit || *fit > due->since || kept_[due->key].runs || may_wait(due->key, due->since)) {
             dues_.set(due->key, now, look_within);
             continue;
         }
@@ -396,6 +407,15 @@ void CustodyCheck::look_again(const Key& key, Duration now) {
     if (!dues_.contains(key)) return;
     findings_.looked(custodians_look_after);
     dues_.set(key, now, look_within);
+}
+
+// A custodian delays its adoption while `keep_worker` protects a run on a silent member.
+bool CustodyCheck::may_wait(const Key& key, Duration at) const {
+    const auto keep_worker = keep_worker_.find(key.second);
+    if (keep_worker == keep_worker_.end()) return false;
+    return std::ranges::any_of(silent_[key.first], [&](const auto& member) {
+        return at < member.second + keep_worker->second;
+    });
 }
 
 void CustodyCheck::violated(const char* invariant, const Told& frame, std::uint64_t task,

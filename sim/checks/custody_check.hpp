@@ -10,7 +10,8 @@
 //   custodians_look_after    a custodian with a task that has not ended, and that it never ran
 //                            itself, asks for its runner, or takes the task, within look_within;
 //                            and so after it started again.  A suspended task has no runner, and
-//                            is exempt until the custodian grants a higher epoch
+//                            is exempt until the custodian grants a higher epoch.  A task with a
+//                            `keep_worker` may wait that much longer for a member that fell silent
 //
 // What waited for the disk may be older than what was heard meanwhile: batches tell.  A node that
 // was given a task after its end has a task that has not ended, as far as it knows.  Of a host that
@@ -109,6 +110,7 @@ private:
     void is_over(const Told& frame, const Key& key);
     void check_end_is_kept(const Told& frame, const Key& key);
     void look_again(const Key& key, Duration now);
+    [[nodiscard]] bool may_wait(const Key& key, Duration at) const;
     void violated(const char* invariant, const Told& frame, std::uint64_t task,
                   const std::string& what);
 
@@ -120,6 +122,9 @@ private:
     std::vector<std::set<std::uint64_t>> ending_;  // by host: tasks with ends_with
     std::vector<std::uint64_t> batches_;  // by host: its last one when it last heard a frame
     std::set<std::uint64_t> keyed_;       // tasks
+    std::map<std::uint64_t, Duration> keep_worker_;  // by task, if it has one
+    // By host: the members that it holds dead for their silence, and since when.
+    std::vector<std::map<std::uint64_t, Duration>> silent_;
     Dues<Key> dues_;
 };
 

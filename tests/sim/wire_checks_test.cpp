@@ -1,4 +1,5 @@
 // Each invariant about what nodes say is broken once on purpose, beside a case that breaks nothing.
+#include "gossip/messages.hpp"
 #include "sim/checks/award_check.hpp"
 #include "sim/checks/custody_check.hpp"
 #include "sim/checks/head_check.hpp"
@@ -111,6 +112,29 @@ TEST_CASE("a custodian that does not look after its task is found", "[sim][check
     talk.batch = 1;
     talk.says(bob, ann, granted(epoch(1, ann), epoch(1, ann)));
     talk.looks(30s);
+    CHECK(talk.broken() == Names{"custodians_look_after"});
+}
+
+TEST_CASE("a custodian may wait only for a silent member, and only for keep_worker",
+          "[sim][checks]") {
+    const auto cause = GENERATE(gossip::Cause::silent, gossip::Cause::refused);
+    const Duration keep_worker = GENERATE(0s, 30s);
+    Talk<CustodyCheck> talk(ids());
+    auction::RecordTask offer;
+    offer.record.id = task;
+    offer.record.spec.skill = "count";
+    offer.record.spec.keep_worker = keep_worker;
+    offer.record.custodians = {id_of(bob)};
+    offer.epoch = epoch(1, ann);
+    talk.batch = 1;
+    talk.hears(bob, ann, offer);
+    talk.says(bob, ann, granted(offer.epoch, offer.epoch));
+    talk.traces(bob, Event::member_dead,
+                {id_of(ann).prefix(), 100, 0, static_cast<std::uint64_t>(cause)}, 2s);
+    talk.looks(22s);
+    talk.looks(42s);
+    CHECK(talk.broken().empty() == (cause == gossip::Cause::silent && keep_worker > 0s));
+    talk.looks(62s);
     CHECK(talk.broken() == Names{"custodians_look_after"});
 }
 
