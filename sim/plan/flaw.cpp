@@ -180,6 +180,14 @@ std::optional<PlanFlaw> flaw_of_guests(const Plan& plan) {
                     "actions or changes of address"};
 }
 
+// The clients of `records` and `mail` account for all mail in the mesh.
+std::optional<PlanFlaw> flaw_of_progress(const Plan& plan) {
+    if (plan.load.progress == 0 || plan.load.records + plan.load.mail == 0) return std::nullopt;
+    const auto field = std::ranges::find(plan_fields(), "progress", &PlanField::name);
+    return PlanFlaw{PlanPart::field, static_cast<std::size_t>(field - plan_fields().begin()),
+                    "progress cannot be combined with records or mail: set them to 0/s"};
+}
+
 std::optional<PlanFlaw> flaw_of_graph(const Plan& plan) {
     const GraphModel& graph = plan.graph;
     if (graph.shape == GraphShape::full) return std::nullopt;
@@ -207,6 +215,7 @@ std::optional<PlanFlaw> flaw_of(const Plan& plan) {
     if (auto flaw = flaw_of_graph(plan)) return flaw;
     if (auto flaw = flaw_of_guests(plan)) return flaw;
     if (auto flaw = flaw_of_ephemeral(plan)) return flaw;
+    if (auto flaw = flaw_of_progress(plan)) return flaw;
     return flaw_of_moves(plan);
 }
 

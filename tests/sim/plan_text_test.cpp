@@ -313,6 +313,8 @@ TEST_CASE("a plan that cannot be is an error where its cause stands", "[sim][pla
          "disk"},
         {"[at 1s] move node 1 for 1s\n[at 2s] move node 2 for 1s\n[at 3s] move node 3 for 1s",
          "4:19: this move changes the address of every node, but one must keep its address"},
+        {"[load] progress=1/s records=1/s",
+         "2:17: progress cannot be combined with records or mail: set them to 0/s"},
     };
     for (const auto& [text, message] : errors) {
         INFO(text);
