@@ -187,7 +187,10 @@ void GroupLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /
     }
     if (auto tallying = tallying_.extract({host, call})) {
         const auto page = node::answer_from<EntryPage>(decoder_, body);
-        if (page) on_tally(host, std::move(tallying.mapped()), *page, now);
+        if (page) return on_tally(host, std::move(tallying.mapped()), *page, now);
+        // A node whose disk has stalled fails the read, and the delivery may have no timeout.
+        const WorkReport retry{.id = tallying.mapped().report.id, .end = WorkEnd::retry};
+        handled_.emplace(now, Handled{host, retry});
         return;
     }
     if (mourning_.erase({host, call}) > 0) {
