@@ -39,11 +39,22 @@ void Network::narrow(const Fault& fault) {
                         static_cast<std::uint64_t>(fault.amount)});
 }
 
-// The window keeps little on the wire, so that part still leaves at the old rate.
+// Heartbeats pass the window, so an overloaded link has seconds of frames on its wire. They must
+// not hold up its connections once no narrowing is left.
 void Network::widen(const Fault& fault, Duration now) {
+    const Border border(fault.left, fault.right, fault.direction, endpoints_.size());
     std::erase_if(narrows_, [&](const Narrows& each) { return each.number == fault.number; });
     for (std::uint32_t slot = 0; slot < connections_.size(); ++slot) {
-        if (connections_[slot].phase == Phase::open) flush(slot, now);
+        Connection& connection = connections_[slot];
+        const auto crosses = [&](const Border& each) {
+            return each.is_crossed(connection.from, connection.to);
+        };
+        if (!connection.pipe.empty() && crosses(border) &&
+            std::ranges::none_of(narrows_, crosses, &Narrows::both)) {
+            connection.wire_free = now;
+            hasten(slot, now);
+        }
+        if (connection.phase == Phase::open) flush(slot, now);
     }
 }
 
