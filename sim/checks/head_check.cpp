@@ -75,6 +75,8 @@ void HeadCheck::on_said(const Told& frame) {
 }
 
 void HeadCheck::on_heard(const Told& frame) {
+    // A node does not ask for batches that wait in the backlog of a peer.
+    if (frame.kind == Kind::backlog) return forget_lacks(frame.host);
     if (frame.kind != Kind::heads || forked_ || !fitness_.fit_since(frame.host)) return;
     const auto heads = decoded<crdt::Heads>(decoder_, frame.body);
     if (!heads) return;

@@ -1,5 +1,6 @@
 // Each invariant about what nodes say is broken once on purpose, beside a case that breaks nothing.
 #include "gossip/messages.hpp"
+#include "node/links/messages.hpp"
 #include "sim/checks/award_check.hpp"
 #include "sim/checks/custody_check.hpp"
 #include "sim/checks/head_check.hpp"
@@ -318,6 +319,14 @@ TEST_CASE("a replica behind a throttled link need not ask for all that it lacks"
     for (int second = 1; second <= 4; ++second) talk.hears(ann, bob, bobs_heads(), second * 1s);
     talk.strikes(FaultKind::throttle, ann, 5s);
     for (int second = 6; second <= 9; ++second) talk.hears(ann, bob, bobs_heads(), second * 1s);
+    talk.says(ann, bob, anns_heads(), 10s);
+    CHECK(talk.broken().empty());
+}
+
+TEST_CASE("a replica need not ask while a peer reports a backlog", "[sim][checks]") {
+    Talk<HeadCheck> talk(ids());
+    for (int second = 1; second <= 7; ++second) talk.hears(ann, bob, bobs_heads(), second * 1s);
+    talk.hears(ann, eve, node::BacklogNotice{}, 7s);
     talk.says(ann, bob, anns_heads(), 10s);
     CHECK(talk.broken().empty());
 }
