@@ -13,6 +13,8 @@ namespace {
 constexpr Duration ping_head_start = limits::heartbeat_period * 4 / 5;
 constexpr Duration beat_lateness = std::chrono::milliseconds{20};  // that nobody asks about
 constexpr Duration measured_every = std::chrono::seconds{30};
+constexpr Duration measured_again = std::chrono::seconds{2};
+constexpr Duration deviation_usual = std::chrono::milliseconds{100};
 
 // Nobody has more observers than a full mesh.
 constexpr Duration promise_max = limits::heartbeat_period * 2 * Rings::rings_max;
@@ -355,7 +357,9 @@ JudgeTime Heartbeats::due_for_ping(const Watch& watch) {
     if (!watch.promised || watch.round_trip == Duration::zero()) return rested;
     const JudgeTime missed = std::max(rested, *watch.promised + beat_lateness);
     if (watch.has_path) return missed;  // the map measures the round trip
-    return std::min(missed, watch.pinged + measured_every);
+    // After a move to a much longer link, rare samples would take minutes to correct the estimate.
+    const bool is_unsettled = watch.deviation > std::max(deviation_usual, watch.round_trip / 2);
+    return std::min(missed, watch.pinged + (is_unsettled ? measured_again : measured_every));
 }
 
 JudgeTime Heartbeats::routine_at(Duration early) const {

@@ -83,7 +83,7 @@ TEST_CASE("only a default timeout grows with the round trip", "[node][routes]") 
     Village mesh(3);
     mesh.run(2s);
     mesh.delays = [](std::size_t from, std::size_t to, Kind) { return from == to ? 0ms : 500ms; };
-    mesh.run(120s);
+    mesh.run(60s);
     mesh.lost = {Kind::read_ok, Kind::promise};
     const auto time_of = [&](Duration timeout) {
         const BootTime began = mesh.now().boot_time;
