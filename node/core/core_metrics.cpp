@@ -22,7 +22,7 @@ void NodeCore::Parts::fill_metrics(Metrics& answer) const {
         {"members_dead", states[MemberState::dead]},
         {"members_left", states[MemberState::left]},
         {"members_absent", states[MemberState::introduced]},
-        {"links_up", links.linked().size()},
+        {"links_up", links.direct().size() + router.routed_links()},
         {"links_routed", router.routed_links()},
         {"state_values", store.values().rows()},
         {"state_values_staged", store.staged()},

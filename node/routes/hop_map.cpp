@@ -74,6 +74,16 @@ bool HopMap::has(const Path& path) const {
     return !path.empty() && std::ranges::adjacent_find(path, is_broken) == path.end();
 }
 
+bool HopMap::denies(const Path& path) const {
+    const auto omits = [&](Prefix reporter, Prefix peer) {
+        return entries_.contains(reporter) && named(reporter, peer) == nullptr;
+    };
+    const auto is_denied = [&](Prefix one, Prefix other) {
+        return omits(one, other) || omits(other, one);
+    };
+    return std::ranges::adjacent_find(path, is_denied) != path.end();
+}
+
 const ReportedHop* HopMap::named(Prefix reporter, Prefix peer) const {
     const auto entry = entries_.find(reporter);
     if (entry == entries_.end()) return nullptr;

@@ -53,6 +53,8 @@ public:
     [[nodiscard]] std::uint32_t distance(Prefix node) const;
     [[nodiscard]] Path path_to(Prefix node) const;
     [[nodiscard]] bool has(const Path& path) const;
+    // Whether a report omits one of its hops. A report that has not come yet denies nothing.
+    [[nodiscard]] bool denies(const Path& path) const;
 
     // The round trip of the hop between these two (I1).
     [[nodiscard]] std::optional<Duration> hop(Prefix one, Prefix other) const;

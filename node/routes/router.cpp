@@ -24,6 +24,7 @@ struct Router::Parts {
 
     void review(Moment now, Effects& out);
     [[nodiscard]] Duration longest_detour() const;
+    [[nodiscard]] bool has_working_path(const routes::Tunnels::Outflow& outflow) const;
 
     const RouterHost& host;
     Links& links;
@@ -178,10 +179,35 @@ std::vector<NodeId> Router::hops_beyond(const NodeId& peer) const {
     return beyond;
 }
 
+// Only the lane of heartbeats counts, because the others also stall on a path that is just slow.
+bool Router::Parts::has_working_path(const routes::Tunnels::Outflow& outflow) const {
+    const routes::Path& path = outflow.way.path;
+    const routes::HopMap* map = hops.map();
+    if (map != nullptr && map->has(path)) return true;
+    if (map != nullptr && map->denies(path)) return false;
+    const auto first = path.empty() ? std::nullopt : host.member_with(path[1]);
+    return first && links.is_direct(first->id) && !outflow.is_missing &&
+           !outflow.lanes.front().is_stalled();
+}
+
+bool Router::is_direct(const NodeId& peer) const {
+    return parts_->links.is_direct(peer);
+}
+
+bool Router::is_routed(const NodeId& peer) const {
+    return parts_->links.is_routed(peer);
+}
+
+bool Router::has_link(const NodeId& peer) const {
+    const auto* outflow = parts_->tunnels.outflow(peer);
+    return is_direct(peer) || (outflow != nullptr && parts_->has_working_path(*outflow));
+}
+
 std::vector<NodeId> Router::via(const NodeId& peer) const {
     const Parts& parts = *parts_;
     routes::Path path;
-    if (const auto* outflow = parts.tunnels.outflow(peer)) {
+    const auto* outflow = parts.tunnels.outflow(peer);
+    if (outflow != nullptr && parts.has_working_path(*outflow)) {
         path = outflow->way.path;
     } else if (has_map() && !parts.links.is_direct(peer)) {
         path = parts.hops.map()->path_to(peer.prefix());
@@ -212,7 +238,8 @@ std::vector<MemberHop> Router::hops_of(const NodeId& member) const {
 }
 
 std::size_t Router::routed_links() const {
-    return parts_->tunnels.outflows().size();
+    const auto works = [&](const auto& each) { return parts_->has_working_path(each.second); };
+    return static_cast<std::size_t>(std::ranges::count_if(parts_->tunnels.outflows(), works));
 }
 
 }  // namespace starling::node

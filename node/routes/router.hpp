@@ -111,7 +111,11 @@ public:
     // The hops that a flood from this peer has not reached yet. REQUIRES: has_map().
     [[nodiscard]] std::vector<NodeId> hops_beyond(const NodeId& peer) const;
 
-    // For displays: Member::via, Member::hops and Status::routed_links.
+    // For displays. A routed link stays open for a while without a path, to lose no frame in a
+    // short outage. Only is_routed() counts such a link.
+    [[nodiscard]] bool is_direct(const NodeId& peer) const;
+    [[nodiscard]] bool is_routed(const NodeId& peer) const;
+    [[nodiscard]] bool has_link(const NodeId& peer) const;
     [[nodiscard]] std::vector<NodeId> via(const NodeId& peer) const;
     [[nodiscard]] std::vector<MemberHop> hops_of(const NodeId& member) const;
     [[nodiscard]] std::size_t routed_links() const;

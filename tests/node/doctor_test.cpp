@@ -89,6 +89,32 @@ TEST_CASE("a third node names both ends of a broken link", "[node][doctor]") {
     CHECK(troubles(mesh.diagnosis()).empty());
 }
 
+TEST_CASE("a late response over a link that works blames no firewall", "[node][doctor]") {
+    Examination exam = healthy_pair();
+    exam.peers.push_back({.id = "ef", .name = "eve", .address = "eve:7847", .is_alive = true});
+    ProbedPeer& peer = exam.peers.back();
+    SECTION("it is connected and heard") {
+        peer.is_dialled = peer.is_heard = true;
+    }
+    SECTION("it is heard over a routed link") {
+        peer.is_routed = peer.is_heard = true;
+    }
+    SECTION("it has a path") {
+        peer.has_forwarders = true;
+    }
+    CHECK(troubles(diagnosis_of(exam)) == "warning member_unresponsive");
+}
+
+TEST_CASE("two peers with a detour are not also said to lack one", "[node][doctor]") {
+    Examination exam = healthy_pair();
+    exam.peers.push_back({"ef", "eve", "eve:7847", true, true, false, exam.own});
+    exam.peers.back().unheard_by = {"ab"};
+    exam.paths.members = {{"ab", {.label = "bob"}}, {"ef", {.label = "eve"}}};
+    CHECK(troubles(diagnosis_of(exam)) == "warning link_broken");
+    exam.paths.members["ab"].forwarders["ef"] = {"cd"};
+    CHECK(troubles(diagnosis_of(exam)) == "warning link_broken");
+}
+
 TEST_CASE("a silent peer that others hear is behind a broken link", "[node][doctor]") {
     Examination exam = healthy_pair();
     exam.status.name = "ann";
@@ -182,7 +208,9 @@ TEST_CASE("clocks, versions and one-way connections have their own findings", "[
     CHECK(troubles(diagnosis_of(exam)) == "problem clock_skew, warning version_differs");
     peer.ahead_ms = 0;
     peer.vitals.reset();
+    peer.is_heard = false;
     CHECK(troubles(diagnosis_of(exam)) == "problem inbound_blocked");
+    peer.is_heard = true;
     peer.is_dialled = false;
     CHECK(troubles(diagnosis_of(exam)) == "problem outbound_blocked");
 }

@@ -79,6 +79,23 @@ TEST_CASE("status counts no voter to which the map has no path", "[node][routes]
     CHECK(mesh.ask<Status>(0, StatusAsk{}).value().voters_available <= 2);
 }
 
+TEST_CASE("a routed link without a path is not shown, and not taken for a connection",
+          "[node][routes]") {
+    const std::size_t count = GENERATE(3U, 5U);  // a detour, and a map
+    Line mesh(count);
+    REQUIRE(mesh.member(0, 2).linked);
+    mesh.cuts = [](std::size_t lower, std::size_t higher) {
+        return higher != lower + 1 || lower == 1;
+    };
+    mesh.run(3s);
+    const Status status = mesh.ask<Status>(0, StatusAsk{}).value();
+    CHECK(status.links == 1);
+    CHECK(status.routed_links == 0);
+    CHECK_FALSE(mesh.member(0, 2).linked);
+    CHECK(mesh.member(0, 2).via.empty());
+    CHECK(mesh.findings(0, "inbound_blocked") == 0);
+}
+
 TEST_CASE("only a default timeout grows with the round trip", "[node][routes]") {
     Village mesh(3);
     mesh.run(2s);

@@ -228,7 +228,9 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
         const auto heard = member ? member->heard : std::nullopt;
         peer.is_heard = heard && *heard >= round.survey.began() - heard_recently;
         peer.is_alive = member && member->state == gossip::MemberState::alive;
-        peer.is_dialled = std::ranges::binary_search(turn.links, id);
+        peer.is_dialled = router_.is_direct(id);
+        peer.is_routed = router_.is_routed(id);
+        peer.has_forwarders = !router_.via(id).empty();
         peer.had_stalled_disk = member && member->had_stalled_disk;
         const bool has_vanished = !peer.vitals && !peer.is_heard && !peer.is_dialled;
         if (has_vanished && member && member->is_ephemeral()) continue;

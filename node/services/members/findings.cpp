@@ -137,7 +137,7 @@ void add_links_between_peers(const Examination& exam, Findings& found) {
         for (const ProbedPeer& other : exam.peers) {
             if (one.id >= other.id || !one.vitals || !other.vitals) continue;
             if (!one.unheard_by.contains(other.id) && !other.unheard_by.contains(one.id)) continue;
-            if (found.size() < findings_max)
+            if (found.size() < findings_max && !exam.paths.has_path_between(one.id, other.id))
                 found.push_back(broken_link_finding(peer_label(one), other));
         }
     }
@@ -188,6 +188,10 @@ Findings check_reachability(const Examination& exam) {
     for (const ProbedPeer& peer : exam.peers) {
         if (peer.vitals || peer.has_other_protocol) continue;
         if (peer.had_stalled_disk) continue;  // check_disks() names it
+        if (peer.has_forwarders || (peer.is_heard && (peer.is_dialled || peer.is_routed))) {
+            found.push_back(unresponsive_finding(peer.id, peer_label(peer), peer.is_heard));
+            continue;
+        }
         const bool others_hear_it = std::ranges::any_of(exam.peers, [&](const ProbedPeer& other) {
             return other.vitals && !peer.unheard_by.contains(other.id);
         });

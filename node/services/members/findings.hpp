@@ -40,7 +40,7 @@ struct ProbedPeer {
     std::string id;
     std::string name;
     std::string address;      // where this node dials it
-    bool is_dialled = false;  // this node's connection to it is up
+    bool is_dialled = false;  // this node's direct connection to it is up
     bool is_heard = false;    // its frames arrive here
     bool has_other_protocol = false;
     std::optional<Vitals> vitals{};  // nothing: it did not respond
@@ -49,6 +49,8 @@ struct ProbedPeer {
     bool had_stalled_disk = false;       // when it was last heard
     bool is_alive = false;               // according to the failure detector
     bool is_unresolved = false;          // a name among its addresses
+    bool is_routed = false;              // this node's link to it, with or without a path
+    bool has_forwarders = false;         // a path through other members leads there
     std::set<std::string> unheard_by{};  // the ids of other peers
 };
 

@@ -162,7 +162,8 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
     answer.removed = static_cast<std::uint32_t>(gossip_.revocations().removals().size());
     answer.removed_voters = static_cast<std::uint32_t>(removed_voters(gossip_, electorate));
     answer.rotations = static_cast<std::uint32_t>(gossip_.authority().generation());
-    answer.links = static_cast<std::uint32_t>(turn.links.size());
+    answer.links = static_cast<std::uint32_t>(std::ranges::count_if(
+        turn.links, [this](const NodeId& peer) { return router_.has_link(peer); }));
     answer.routed_links = static_cast<std::uint32_t>(router_.routed_links());
     answer.has_map = router_.has_map();
     answer.unreached = gossip_.is_unreached();
@@ -341,7 +342,7 @@ Member MemberService::member_of(const gossip::MemberView& view, const Turn& turn
     record.accusers = static_cast<std::uint32_t>(view.accusers.size());
     record.voter = is_voter(view.id);
     if (view.heard) record.last_heard = turn.now.boot_time - *view.heard;
-    record.linked = std::binary_search(turn.links.begin(), turn.links.end(), view.id);
+    record.linked = router_.has_link(view.id);
     for (const NodeId& forwarder : router_.via(view.id)) record.via.push_back(forwarder.hex());
     record.hops = router_.hops_of(view.id);
     const bool is_reached = record.linked || gossip_.paths().find(view.id) != nullptr;

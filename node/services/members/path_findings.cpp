@@ -169,6 +169,20 @@ void add_single_paths(const KnownPaths& paths, std::vector<Finding>& found) {
 
 }  // namespace
 
+bool KnownPaths::has_path_between(const std::string& one, const std::string& other) const {
+    if (!members.contains(one) || !members.contains(other)) return false;
+    return has_map || members.at(one).forwarders.contains(other) ||
+           members.at(other).forwarders.contains(one);
+}
+
+Finding unresponsive_finding(const std::string& id, const std::string& label, bool is_heard) {
+    return path_warning(id, "member_unresponsive",
+                        label + " did not respond in time, although " +
+                            (is_heard ? "its frames arrive" : "a path leads there"),
+                        "run starling doctor again; if this lasts, check the load of that node, "
+                        "and the rate and loss of the links on its path");
+}
+
 std::vector<Finding> path_findings(const KnownPaths& paths) {
     std::vector<Finding> found;
     if (paths.has_map) {

@@ -33,7 +33,14 @@ struct KnownPaths {
     std::map<std::string, ReachedMember> members{};
     bool has_map = false;
     std::uint32_t voters_needed = 0;
+
+    // Whether the map joins these two members, or else one of them has a detour to the other.
+    [[nodiscard]] bool has_path_between(const std::string& one, const std::string& other) const;
 };
+
+// About a member that has not responded, although nothing points to a blocked connection.
+[[nodiscard]] Finding unresponsive_finding(const std::string& id, const std::string& label,
+                                           bool is_heard);
 
 // It is empty for a mesh whose links are all direct.
 [[nodiscard]] std::vector<Finding> path_findings(const KnownPaths& paths);

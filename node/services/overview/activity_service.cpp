@@ -111,7 +111,7 @@ ActivityReport ActivityService::report_of(const ActivityWanted& wanted, const Tu
         .tasks_running = work.tasks_running};
     if (gossip_.known_count() <= linked_max) {
         std::ranges::copy_if(turn.links, std::back_inserter(report.links),
-                             [this](const NodeId& peer) { return router_.via(peer).empty(); });
+                             [this](const NodeId& peer) { return router_.is_direct(peer); });
     }
     if (activity_.group_progress) report.groups = activity_.group_progress();
     if (report.groups.size() > reported_groups_max) report.groups.resize(reported_groups_max);
