@@ -68,6 +68,10 @@ Result<std::vector<std::string>> order_all(const Invocation& call, const std::st
     if (!other.empty()) {
         const auto found = node_named(*nodes, other);
         if (!found) return tl::unexpected(found.error());
+        if (found->name == node->name) {
+            return failure(ErrorCode::invalid, "invalid", node->name + " has no link to itself",
+                           "name two different nodes");
+        }
         others = {*found};
     }
     std::vector<std::string> names;

@@ -92,6 +92,10 @@ class DevTest(unittest.TestCase):
     def test_a_node_that_is_cut_off_finds_the_others_again(self):
         with Dev(3) as dev:
             ids = {node["name"]: node["id"] for node in dev.nodes()}
+            for words in (("cut", "dev-1", "dev-1"), ("slow", "1", "dev-1", "30ms")):
+                code, _, err = starling("dev", *words, env=dev.environment)
+                self.assertNotEqual(code, 0)
+                self.assertIn("dev-1 has no link to itself", err)
             dev.must("dev", "cut", "dev-3", "--for", "1m")
             for node, missing in (("dev-1", ["dev-3"]), ("dev-3", ["dev-1", "dev-2"])):
                 await_true(lambda node=node, missing=missing: self.dead(dev, node)
