@@ -136,6 +136,14 @@ const GroupGuard& program_guard() {
     ::setpgid(0, 0);
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     guard.add(::getpid());  // here, because the parent may be killed before it runs again
+    // Until exec, a signal would run the parent's handler instead of ending the program.
+    for (int number = 1; number < NSIG; ++number) {
+        struct sigaction action {};
+
+        if (::sigaction(number, nullptr, &action) == 0 && action.sa_handler != SIG_IGN) {
+            ::signal(number, SIG_DFL);
+        }
+    }
     sigset_t none{};
     ::sigemptyset(&none);
     ::sigprocmask(SIG_SETMASK, &none, nullptr);
@@ -155,8 +163,13 @@ pid_t start_program(std::vector<std::string> words, const std::vector<std::strin
     const auto arguments = pointers_to(words);
     const auto variable_list = pointers_to(environment);
     const GroupGuard& guard = program_guard();
+    sigset_t all{};
+    sigset_t before{};
+    ::sigfillset(&all);
+    ::pthread_sigmask(SIG_SETMASK, &all, &before);  // until the child has dropped the handlers
     const pid_t pid = ::fork();
     if (pid == 0) become_program(arguments.data(), variable_list.data(), files, guard);
+    ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
     if (pid > 0) ::setpgid(pid, pid);  // before anybody signals the group
     return pid;
 }

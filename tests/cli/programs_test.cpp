@@ -119,6 +119,16 @@ TEST_CASE("a program that was asked to end before it started ends at once", "[cl
     CHECK(programs.run("", {}, 0ms, &halt).how == How::halted);
 }
 
+TEST_CASE("a request to end does not run the parent's handler in a starting program",
+          "[cli][programs]") {
+    const auto before = std::signal(SIGTERM, [](int) { ::_exit(1); });
+    Programs programs({"sleep", "60"}, 1000);
+    Halt halt;
+    halt.ask();
+    for (int run = 0; run < 50; ++run) CHECK(programs.run("", {}, 0ms, &halt).number == SIGTERM);
+    static_cast<void>(std::signal(SIGTERM, before));
+}
+
 TEST_CASE("stop kills what runs and lets nothing start", "[cli][programs]") {
     Programs programs({"sleep", "60"}, 1000);
     std::atomic<bool> begun{false};
