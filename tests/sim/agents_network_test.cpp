@@ -84,9 +84,11 @@ TEST_CASE("the simulator's look at tasks adds no traffic", "[sim][agents][networ
 
 TEST_CASE("an import crosses a narrow link about once, and its node stays a member",
           "[sim][agents][network]") {
+    // With all headers, a write of 900 bytes takes 1,381. No import could cross twice in 90 s at
+    // the low rates.
     const auto [rate, count, bytes] =
         GENERATE(table<std::string, int, std::size_t>({{"128KiB/s", 4400, 900},
-                                                       {"8KiB/s", 500, 900},
+                                                       {"8KiB/s", 400, 900},
                                                        {"8KiB/s", 10, 50'000},
                                                        {"16KiB/s", 2, 500'000}}));
     CAPTURE(rate, count, bytes);
