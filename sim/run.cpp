@@ -358,6 +358,7 @@ struct Scene {
           onlookers(world, findings),
           programs(plan, onlookers.lost, onlookers.retention, onlookers, findings),
           spins(plan.nodes, findings) {
+        world.stop_radios_at(plan.healed_at);  // the final requests leave no time for a repair
         programs.tasks.compare_with(onlookers.tasks);
         programs.leases.compare_with(onlookers.ballots);
         programs.registers.compare_with(onlookers.ballots);

@@ -3,6 +3,7 @@
 #include "cli/typed.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
+#include "sim/plan/flaw.hpp"
 #include "sim/plan/text.hpp"
 #include "sim/report/text.hpp"
 
@@ -150,6 +151,12 @@ Result<sim::Plan> read_plan(const std::string& path, PlanUse use) {
     if (plan && text->find_first_not_of(" \t\n") == std::string::npos) {
         return failure(ErrorCode::invalid, "plan_invalid", printable(path) + ": the file is empty",
                        "starling sim run --print-plan writes one");
+    }
+    if (plan && use == PlanUse::own_clients) {
+        if (auto fine = sim::check_for_own_clients(*plan); !fine) {
+            fine.error().message.insert(0, printable(path) + ": ");
+            return tl::unexpected(fine.error());
+        }
     }
     if (!plan || !plan->network.regions.is_file()) return plan;
     sim::Regions& regions = plan->network.regions;

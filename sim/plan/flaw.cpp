@@ -227,4 +227,14 @@ Result<void> check_plan(const Plan& plan) {
     return failure(ErrorCode::invalid, "plan_invalid", where + flaw->what);
 }
 
+Result<void> check_for_own_clients(const Plan& plan) {
+    if (plan.graph.shape == GraphShape::full || plan.graph.from <= plan.healed_at) {
+        return check_plan(plan);
+    }
+    return failure(ErrorCode::invalid, "plan_invalid",
+                   "the graph begins at from=" + time_text(plan.graph.from) +
+                       ", but it must begin by healed_at=" + time_text(plan.healed_at),
+                   "begin it earlier, or raise healed_at and duration");
+}
+
 }  // namespace starling::sim

@@ -32,4 +32,8 @@ struct PlanFlaw {
 // plan_invalid: the plan has a flaw, which the message tells.
 [[nodiscard]] Result<void> check_plan(const Plan& plan);
 
+// The same, for a run with the simulator's own clients. Their final requests leave no time to
+// repair a path, so like a fault, the graph may not cut links after healed_at.
+[[nodiscard]] Result<void> check_for_own_clients(const Plan& plan);
+
 }  // namespace starling::sim

@@ -304,7 +304,7 @@ private:
         std::vector<Plan> fresh;
         std::set<std::string> names;
         for (std::size_t place = 0; place < candidates.size(); ++place) {
-            if (flaw_of(candidates[place])) continue;
+            if (!check_for_own_clients(candidates[place])) continue;
             std::string name = text_of(candidates[place]);
             if (judged_.contains(name) || !names.insert(std::move(name)).second) continue;
             places.push_back(place);

@@ -73,7 +73,7 @@ void World::follow_graph() {
     if (now_ >= model.until) {
         graph_.reset();
     } else if (graph_) {
-        has_changed = graph_->step();
+        has_changed = now_ <= radios_stop_at_ && graph_->step();
     } else {
         graph_.emplace(model, plan_.nodes, plan_.seed);
     }

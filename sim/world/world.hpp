@@ -62,6 +62,9 @@ public:
 
     void engage(Workload& workload) { workloads_.push_back(&workload); }
 
+    // From this time on, the radios of a graph stay where they are.
+    void stop_radios_at(Duration time) { radios_stop_at_ = time; }
+
     void choose_release(std::uint32_t host, ReleaseChoice choice) {
         hosts_.at(host)->choose_release(std::move(choice), plan_.upgrade_from);
     }
@@ -215,6 +218,7 @@ private:
     FaultCounts faults_;
     Duration now_{};
     bool begun_ = false;
+    Duration radios_stop_at_ = Duration::max();
 };
 
 }  // namespace starling::sim

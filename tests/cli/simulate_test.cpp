@@ -254,8 +254,10 @@ TEST_CASE("the page about plans shows one that runs and names all that a plan ca
         INFO(name);
         CHECK_THAT(*page, Catch::Contains(name));
         if (field.name == "healed_at") continue;
-        CHECK_THAT(*page,
-                   Catch::Contains(name + sim::text_of(field.quantity, field.read(defaults))));
+        const std::string value = field.name == "shape"
+                                      ? std::string(sim::graph_shape_names.at(field.read(defaults)))
+                                      : sim::text_of(field.quantity, field.read(defaults));
+        CHECK_THAT(*page, Catch::Contains(name + value));
     }
     for (const sim::FaultRow& row : sim::fault_rows) {
         INFO(row.word);

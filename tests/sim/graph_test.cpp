@@ -1,5 +1,6 @@
 // Graphs and rates: in plans, in the network, and in the checks.
 #include "sim/checks/history.hpp"
+#include "sim/plan/flaw.hpp"
 #include "sim/plan/periods.hpp"
 #include "sim/plan/swarm.hpp"
 #include "sim/plan/text.hpp"
@@ -108,6 +109,13 @@ TEST_CASE("a graph that cannot be is refused with the reason", "[sim][graph]") {
     const auto plan = plan_from(text);
     REQUIRE_FALSE(plan);
     CHECK_THAT(plan.error().message, Catch::Contains(reason));
+}
+
+TEST_CASE("only a scenario of agents may begin its graph after the faults", "[sim][graph]") {
+    const Plan late = plan_from("[graph] shape=line from=59s").value();
+    CHECK(check_plan(late));
+    CHECK_THAT(check_for_own_clients(late).error().message, Catch::EndsWith("by healed_at=33s"));
+    CHECK(check_for_own_clients(plan_from("[graph] shape=line from=33s").value()));
 }
 
 TEST_CASE("a plan with packet loss says how long it lasts", "[sim][plan_text]") {
