@@ -269,7 +269,7 @@ void DecisionCalls::look_at(const std::string& name, Moment now, Effects& out) {
     const Ticket ticket = place_.tickets.next(Part::decisions);
     watched.asking = ticket;
     looks_.emplace(ticket, name);
-    const BootTime deadline = now.boot_time + close_within;
+    const BootTime deadline = now.boot_time + place_.registers.time_allowed(close_within);
     if (!watched.seen_open) {
         return place_.registers.read(ticket, decision_name(name), deadline, now, out);
     }

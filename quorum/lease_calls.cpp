@@ -15,6 +15,15 @@ const Lease* lease_of(const Finished& finished) {
     return std::get_if<Lease>(&finished.snapshot.contents);
 }
 
+// A read then confirms it. A ballot would void the renewal of a distant holder that is under way.
+bool seems_held_elsewhere(const Place& place, const std::string& name, BootTime now) {
+    const Acceptor* acceptor = place.registers.acceptor();
+    if (acceptor == nullptr) return false;
+    const auto [lease, since] = acceptor->lease_under(lease_name(name));
+    return lease != nullptr && !lease->released && lease->holder.node != place.self &&
+           !lease->is_over(now - since);
+}
+
 }  // namespace
 
 void LeaseCalls::acquire(const Caller& caller, const AcquireRequest& request, Moment now,
@@ -30,6 +39,9 @@ void LeaseCalls::acquire(const Caller& caller, const AcquireRequest& request, Mo
     Flow& added = flows_.emplace(ticket, std::move(flow)).first->second;
     if (may_join_line(added, now.boot_time) && lines_.has_waiters(caller.name, now.boot_time)) {
         return join_line(ticket, added, now);
+    }
+    if (seems_held_elsewhere(place_, caller.name, now.boot_time)) {
+        return look(ticket, added, now, out);
     }
     try_acquire(ticket, added, now, out);
 }

@@ -25,6 +25,10 @@ constexpr unsigned retried_at_once = 2;
 constexpr std::size_t gathered_min = 4;
 constexpr Duration gathers_at_most = 5ms;
 
+// A voter that has not answered may only be far away, and a new ballot would void its answer. So a
+// request is repeated under its ballot, until the wait between two repetitions exceeds this.
+constexpr Duration repeated_after_max = 2500ms;
+
 constexpr Duration slot_lifetime = limits::ended_name_kept * 4 / 5;
 constexpr Duration freed_together = 100ms;  // names that end within it are freed by one message
 
@@ -46,6 +50,21 @@ bool lacks_rules(const Waiting& waiting, std::uint64_t version) {
 
 const FreeName* freeing_of(const Waiting& waiting) {
     return std::get_if<FreeName>(&waiting.operation.change);
+}
+
+// It exceeds the usual time of a round, however far the voters are.
+Duration round_patience(const Pace& pace, unsigned timeouts) {
+    return std::max(Desk::patience(pace, timeouts), std::min<Duration>(3 * pace.mean(), 10s));
+}
+
+Prepare prepare_of(const std::string& name, const Ballot& ballot, const std::deque<Waiting>& queue,
+                   const Electorate& electorate) {
+    Prepare message{name, ballot, {}, electorate.epoch()};
+    for (const Waiting& waiting : queue) {
+        if (waiting.asked_in != ballot.round) continue;
+        message.asked.push_back(remembered_id(waiting.operation));
+    }
+    return message;
 }
 
 }  // namespace
@@ -111,13 +130,10 @@ void Proposer::prepare(Moment now, Effects& out) {
     floor_ = {~0ULL, ~0ULL};
     since_ = now.boot_time;
     begin_attempt(Phase::preparing, now);
-    Prepare message{name_, ballot_, {}, desk_->electorate.epoch()};
     for (Waiting& waiting : queue_) {
-        if (!may_have_result(waiting)) continue;
-        message.asked.push_back(remembered_id(waiting.operation));
-        waiting.asked_in = ballot_.round;
+        if (may_have_result(waiting)) waiting.asked_in = ballot_.round;
     }
-    out.send_all(desk_->electorate.seated(), message);
+    out.send_all(desk_->electorate.seated(), prepare_of(name_, ballot_, queue_, desk_->electorate));
 }
 
 void Proposer::begin_attempt(Phase phase, Moment now) {
@@ -128,7 +144,7 @@ void Proposer::begin_attempt(Phase phase, Moment now) {
     heard_.clear();
     rival_busy_ = undecided_ = false;
     started_ = now.boot_time;
-    const Duration patience = Desk::patience(desk_->writes, timeouts_);
+    const Duration patience = round_patience(desk_->writes, timeouts_);
     until_ = now.boot_time + (STARLING_BUGGIFY(ballot_expires_early) ? patience / 8 : patience);
 }
 
@@ -412,10 +428,9 @@ void Proposer::on_lost(Moment now, Effects& out) {
     slot_.reset();
     ++lost_;
     desk_->note_contended(name_, now.boot_time);
-    if (!rival_busy_ && lost_ <= retried_at_once) {
-        prepare(now, out);
-        return;
-    }
+    const bool is_urgent =  // a lease could expire while its distant holder rests
+        !queue_.empty() && std::holds_alternative<RenewLease>(queue_.front().operation.change);
+    if ((!rival_busy_ || is_urgent) && lost_ <= retried_at_once) return prepare(now, out);
     // A proposer that never wins must learn from its losses how far the voters are. A quick loss
     // says nothing about that, because the nearest voters alone can refuse a ballot.
     desk_->writes.note(std::max(now.boot_time - started_, desk_->writes.mean()));
@@ -457,9 +472,18 @@ void Proposer::on_tick(Moment now, Effects& out) {
         on_lost(now, out);
         return;
     }
-    STARLING_PROBE(ballot_timed_out);
     ++timeouts_;
-    prepare(now, out);  // I1: the ballot that got no majority in time is gone
+    if (now.boot_time - started_ > repeated_after_max || STARLING_BUGGIFY(ballot_expires_early)) {
+        STARLING_PROBE(ballot_timed_out);
+        return prepare(now, out);  // I1: the ballot that got no majority in time is gone
+    }
+    started_ = now.boot_time;  // the pace must not count an outage as distance
+    until_ = now.boot_time + round_patience(desk_->writes, timeouts_);
+    const Electorate& voters = desk_->electorate;
+    if (phase_ == Phase::preparing) {
+        return out.send_all(voters.seated(), prepare_of(name_, ballot_, queue_, voters));
+    }
+    out.send_all(voters.seated(), Accept{name_, ballot_, next_round_, state_, voters.epoch()});
 }
 
 // Whether an operation waits that the slot cannot tell the result of (I5).
