@@ -51,7 +51,7 @@ Result<Exit> lease_acquire(const Invocation& call, Terminal& terminal) {
     while (true) {
         const auto left = std::chrono::ceil<milliseconds>(until - Clock::now());
         const milliseconds now = std::clamp(left, 0ms, wait_of_one_request);
-        const HttpClient client(*socket, call.timeout + now + 500ms);
+        const HttpClient client(*socket, call.timeout + now + 500ms, !call.timeout_given);
         const auto answer = client.post(lease_path(call) + "/acquire",
                                         Value::Map{{"holder", call.text("as")},
                                                    {"session", session},

@@ -30,6 +30,7 @@ from .named_errors import (
 )
 from .records import Document
 from .tracing import current_trace, fresh_id
+from .transport import long_paths
 from .transport.session import Session
 from .transport.wire import Broken, EventStream, duration_field, milliseconds, path_of, query_of
 from .workers.runs import current_run
@@ -46,6 +47,8 @@ class Lease:
     it. If the lease is lost, the block is cancelled and raises LeaseLost before another client can
     acquire the lease. The node renews the lease, so code that blocks the event loop keeps it.
     """
+
+    _TIMEOUTS = 1  # how many of the node's requests a grant takes
 
     def __init__(self, session: Session, name: str, term: float, within: float, more: Document):
         self.name = name
@@ -170,6 +173,8 @@ class Lease:
 
     def _watch_expiry(self) -> None:
         async def watch() -> None:
+            if not self.fence and self._session._node.timeout == long_paths.DEFAULT_TIMEOUT:
+                await self._extend_wait()
             while self._until:
                 await asyncio.sleep(self._until - _now())
                 await self._check_expiry()
@@ -177,6 +182,15 @@ class Lease:
         for earlier in self._tasks[1:]:
             earlier.cancel()
         self._tasks[1:] = [asyncio.create_task(watch(), name=f"expiry of {self.name}")]
+
+    async def _extend_wait(self) -> None:
+        """Waits for the grant as long as the node's default timeout lasts on long paths."""
+        await asyncio.sleep(self._until - _now() - long_paths.ASKED_AHEAD)
+        with suppress(Error, TimeoutError):
+            async with asyncio.timeout(long_paths.ASKED_AHEAD):
+                members = await self._session._node.call("GET", "/v1/members")
+            if self._until and not self.fence:
+                self._until += self._TIMEOUTS * long_paths.growth(members["items"])
 
     async def _check_expiry(self) -> None:
         """Reads the renewals that arrived while the event loop was blocked, then decides."""
@@ -279,6 +293,8 @@ class Lease:
 
 class NodeLock(Lease):
     """The stream of an act or a claim, which a POST of `fields` to `path` opens."""
+
+    _TIMEOUTS = 2
 
     def __init__(self, session: Session, name: str, within: float | None) -> None:
         # Its grant takes a write as well as a lease, so it gets a second timeout.

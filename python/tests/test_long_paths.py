@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable
 from typing import Any
 
 import pytest
@@ -12,9 +13,10 @@ import starling
 from starling.transport import long_paths
 
 
+@pytest.mark.parametrize("is_lease", [False, True])
 @pytest.mark.parametrize(("timeout", "grows"), [(0.2, True), (0.3, False)])
 async def test_only_the_default_timeout_waits_for_ten_round_trips(
-    timeout: float, grows: bool, monkeypatch: pytest.MonkeyPatch
+    timeout: float, grows: bool, is_lease: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(long_paths, "DEFAULT_TIMEOUT", 0.2)
 
@@ -25,6 +27,7 @@ async def test_only_the_default_timeout_waits_for_ten_round_trips(
         fake_node(answer) as (_, address),
         starling.connect("ann", node=address, timeout=timeout) as mesh,
     ):
+        request: Awaitable[object] = mesh.lease("l").__aenter__() if is_lease else mesh.get("k")
         with pytest.raises((TimeoutError, starling.Error)) as raised:
-            await asyncio.wait_for(mesh.get("k"), 3)
+            await asyncio.wait_for(request, 3)
         assert isinstance(raised.value, starling.Error) != grows

@@ -232,7 +232,8 @@ void ProgressLoad::lock(std::size_t number) {
     ask(host, node::LeaseAcquireAsk{name, progress_id(number), 2s, 3s, 3s},
         [this, host, name, number](const Result<node::LeaseAnswer>& answer) {
             const bool holds = answer && answer->lease.outcome == RegisterOutcome::applied;
-            end_or_repeat(number, holds);
+            // On a long path the grant expires before it arrives, which the node reports.
+            end_or_repeat(number, holds || (!answer && answer.error().changed == Changed::yes));
             if (!holds) return;
             const node::LeaseReleaseAsk release{name, answer->lease.fence, 3s};
             after(rng_.between(0ms, progress_work_max),

@@ -99,7 +99,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   wrong_clocks_test.cpp)
 
 starling_test(node_routes PROGRAM node_test SOURCES
-  route_world.cpp routed_mesh_test.cpp routes_test.cpp)
+  long_link_test.cpp route_world.cpp routed_mesh_test.cpp routes_test.cpp)
 starling_test(node_transactions PROGRAM node_test
   SOURCES task_output_test.cpp task_tree_output_test.cpp transactions_test.cpp)
 starling_test(node_allocation PROGRAM node_test SOURCES allocation_test.cpp)

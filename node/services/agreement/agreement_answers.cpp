@@ -15,16 +15,21 @@ using quorum::Reason;
 
 Error quorum_error(const std::string& name, Outcome outcome, const quorum::Registers& registers) {
     const bool sent = outcome == Outcome::unknown;
+    const Changed changed = sent ? Changed::unknown : Changed::no;
+    const std::string reachable = name + ": " + std::to_string(registers.able()) + " of " +
+                                  std::to_string(registers.voters()) + " voters are reachable, ";
+    const std::string needed = std::to_string(registers.needed());
+    if (registers.able() >= registers.needed()) {
+        return {ErrorCode::no_quorum, "no_quorum",
+                reachable + "but fewer than " + needed + " responded in time",
+                "retry with a longer timeout; starling doctor checks the links and disks", changed};
+    }
     const char* hint =
         registers.needs_recovery()
             ? "too many voters lost or restored their disks: run starling mesh recover"
             : "check starling members, and retry when a quorum of voters is online; if they are "
               "lost for good, run starling mesh recover";
-    return {ErrorCode::no_quorum, "no_quorum",
-            name + ": " + std::to_string(registers.able()) + " of " +
-                std::to_string(registers.voters()) + " voters are reachable, " +
-                std::to_string(registers.needed()) + " are needed",
-            hint, sent ? Changed::unknown : Changed::no};
+    return {ErrorCode::no_quorum, "no_quorum", reachable + needed + " are needed", hint, changed};
 }
 
 // Why nothing can be shown, and what to do.

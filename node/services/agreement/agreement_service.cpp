@@ -255,6 +255,11 @@ void AgreementService::answer(const quorum::CallEnded& ended, const Asked& asked
                                                     quorum_.registers())});
         return;
     }
+    // A service asks for a short lease only to learn whether it is free.
+    const auto fault = ended.question == Question::acquire_lease && !calls_.is_open(ended.call)
+                           ? holds_.fault_in_grant(asked.name, ended, turn.now.boot_time)
+                           : std::nullopt;
+    if (fault) return turn.out.answer(ended.call, Failed{*fault});
     switch (ended.question) {
         case Question::read:
         case Question::cas:

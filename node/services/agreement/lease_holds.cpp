@@ -4,10 +4,13 @@
 #include "base/limits.hpp"
 #include "base/stored.hpp"
 #include "node/services/agreement/agreement_answers.hpp"
+#include "quorum/names.hpp"
+#include <starling/lock.hpp>
 
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace starling::node {
 namespace {
@@ -22,6 +25,9 @@ constexpr Duration back_within = 5s;
 constexpr Duration answer_within = 4s;
 constexpr Duration try_again_after = 500ms;
 constexpr int renewals_per_term = 4;
+// A renewal takes three round trips after a rival's request, and an acquisition takes two.
+constexpr int round_trips_to_renew = 4;
+constexpr int round_trips_in_term = 10;
 constexpr Duration wait_max = 24h * 30;
 
 struct KeptHold {
@@ -44,6 +50,10 @@ std::string record_key(const std::string& name, const SessionId& session) {
     return key + name;
 }
 
+bool is_lease_of_lock(const std::string& name) {
+    return quorum::is_beside(quorum::lease_name(name), "");
+}
+
 // For a program that names none: nobody else can name it.
 SessionId session_for(const NodeId& node, Boot boot, CallId program) {
     const Hash256 hash =
@@ -55,6 +65,7 @@ SessionId session_for(const NodeId& node, Boot boot, CallId program) {
 
 Holds::Holds(const Cores& cores)
     : quorum_(cores.quorum),
+      gossip_(cores.gossip),
       calls_(cores.calls),
       self_(cores.gossip.id()),
       boot_(cores.setup.boot) {
@@ -67,10 +78,55 @@ Holds::Holds(const Cores& cores)
         const auto kept = loaded_record<KeptHold>(decoder, Table::fences, key, value);
         if (!session) return;
         const Key held{text_of(key.subspan(name_at)), *session};
-        holds_[held] = {
-            .stage = Stage::held, .term = kept.term, .until = cores.now.boot_time + back_within};
+        const bool has_grown = is_lease_of_lock(held.first) && kept.term > lock_term;  // I5
+        holds_[held] = {.stage = Stage::held,
+                        .term = kept.term,
+                        .until = cores.now.boot_time + (has_grown ? kept.term : back_within)};
         timers_.set(held, cores.now.boot_time);
     });
+}
+
+// To the farthest voter of the nearest quorum.
+Duration Holds::round_trip() const {
+    const quorum::Registers& registers = quorum_.registers();
+    std::vector<Duration> times;
+    for (const NodeId& voter : registers.electorate().seated()) {
+        if (voter == self_) {
+            times.emplace_back();
+        } else if (registers.is_reachable(voter)) {
+            times.push_back(gossip_.round_trip_to(voter).value_or(gossip_.farthest()));
+        }
+    }
+    if (times.size() < registers.needed()) return {};
+    std::ranges::sort(times);
+    return times[registers.needed() - 1];
+}
+
+// I5. It grows in steps, because each new term costs a write to the disk.
+Duration Holds::grown_term(const Key& key, Duration term) const {
+    if (!is_lease_of_lock(key.first)) return term;
+    const Duration ample = round_trips_in_term * round_trip();
+    if (term >= ample * 4 / 5) return term;
+    return std::min<Duration>(std::chrono::ceil<std::chrono::seconds>(ample),
+                              limits::lease_term_max);
+}
+
+std::optional<Error> Holds::fault_in_grant(const std::string& name, const quorum::CallEnded& ended,
+                                           BootTime needed_until) const {
+    const auto* lease = std::get_if<quorum::Lease>(&ended.snapshot.contents);
+    if (lease == nullptr || ended.outcome != Outcome::applied || !ended.valid_until ||
+        *ended.valid_until > needed_until) {
+        return std::nullopt;
+    }
+    const Duration far = round_trip();
+    if (quorum::held_for(lease->term) > round_trips_to_renew * far) return std::nullopt;
+    const auto enough = std::chrono::ceil<std::chrono::seconds>(round_trips_in_term * far);
+    return Error{
+        ErrorCode::invalid, "invalid",
+        "the duration of lease '" + name +
+            "' is too short for this node's links: " + std::to_string(count_ms(lease->term)) +
+            " ms, but a round trip to a quorum takes " + std::to_string(count_ms(far)) + " ms",
+        "pass a longer term, such as --term " + std::to_string(enough.count()) + "s", Changed::yes};
 }
 
 void Holds::begin(CallId program, const LeaseHoldAsk& ask, const Turn& turn) {
@@ -94,13 +150,16 @@ void Holds::begin(CallId program, const LeaseHoldAsk& ask, const Turn& turn) {
     // failed. If it succeeded, acquiring under the same session returns it.
     hold.stage = options.fence != 0 ? Stage::held : Stage::acquiring;
     hold.agent = options.holder;
-    hold.term = options.term;
+    const bool has_grown =
+        options.fence != 0 && is_lease_of_lock(ask.name) && hold.term > options.term;
+    if (has_grown) hold.kept_until = std::max(hold.kept_until, now + hold.term);  // I5
+    hold.term = grown_term(key, has_grown ? hold.term : options.term);
     hold.timeout = quorum_.registers().time_allowed(options.timeout);
     hold.program = program;
     hold.fence = options.fence;
     hold.is_confirmed = hold.is_moving = false;
     const Duration wait = std::clamp(options.wait, Duration{0}, wait_max);
-    hold.until = now + (hold.stage == Stage::held ? options.term : wait);
+    hold.until = now + (hold.stage == Stage::held ? hold.term : wait);
     turn.out.persist(Table::fences, view_of(record_key(key.first, key.second)),
                      KeptHold{hold.term});  // I1
     timers_.set(key, now);
@@ -151,27 +210,38 @@ void Holds::step(const Key& key, const Turn& turn) {
         timers_.set(key, std::nullopt);
     }
     if (hold.asked) return;
-    if (hold.stage == Stage::releasing && now < hold.kept_until) {  // I4
+    if (hold.stage == Stage::releasing && now < hold.kept_until) {  // I4, I5
         return timers_.set(key, hold.kept_until);
     }
     const CallId call = calls_.next_id();
     hold.asked = call;
     asked_[call] = key;
     const auto& [name, session] = key;
+    const quorum::Caller caller{call, name, now + quorum_.registers().time_allowed(answer_within)};
     if (hold.stage == Stage::acquiring) {
         const Duration wait = std::max(hold.until - now, Duration{0});
         quorum_.acquire({call, name, now + wait + hold.timeout},
-                        {hold.agent, "", hold.term, wait, session}, turn.now, turn.out);
+                        {hold.agent, "", grown_term(key, hold.term), wait, session}, turn.now,
+                        turn.out);
     } else if (hold.stage == Stage::held && hold.is_moving) {
         timers_.set(key, hold.until);
-        hold.kept_until = now + answer_within + hold.term;
-        quorum_.take_over({call, name, now + answer_within}, hold.fence, {}, turn.now, turn.out);
+        hold.kept_until = caller.deadline + hold.term;
+        quorum_.take_over(caller, hold.fence, {}, turn.now, turn.out);
     } else if (hold.stage == Stage::held) {
         timers_.set(key, hold.until);
-        quorum_.renew({call, name, now + answer_within}, session, turn.now, turn.out);
+        renew(caller, key, hold, turn);
     } else {
-        quorum_.release({call, name, now + answer_within}, session, turn.now, turn.out);
+        quorum_.release(caller, session, turn.now, turn.out);
     }
+}
+
+void Holds::renew(const quorum::Caller& caller, const Key& key, const Hold& hold,
+                  const Turn& turn) {
+    const Duration term = grown_term(key, hold.term);
+    if (hold.is_confirmed && term > hold.term) {
+        return quorum_.renew(caller, hold.fence, term, turn.now, turn.out);
+    }
+    quorum_.renew(caller, key.second, turn.now, turn.out);
 }
 
 bool Holds::take(const quorum::CallEnded& ended, const Turn& turn) {
@@ -195,6 +265,13 @@ bool Holds::take(const quorum::CallEnded& ended, const Turn& turn) {
 void Holds::on_acquired(const Key& key, Hold& hold, const quorum::CallEnded& ended,
                         const Turn& turn) {
     const BootTime now = turn.now.boot_time;
+    // A lock has no term that its program could change, and the next request has a longer one.
+    auto fault = fault_in_grant(key.first, ended, now + round_trip());
+    if (fault && hold.program && !is_lease_of_lock(key.first)) {
+        fault->changed = Changed::no;
+        turn.out.answer(*std::exchange(hold.program, std::nullopt), Failed{std::move(*fault)});
+        return release(key, hold, now);
+    }
     const Duration worth_having = now < hold.until ? hold.term / renewals_per_term : Duration{};
     if (ended.outcome == Outcome::applied && ended.valid_until <= now + worth_having) {
         // The grant has expired on its way, or soon will, which is as good as no response.
@@ -257,13 +334,19 @@ void Holds::go_on(const Key& key, Hold& hold, const quorum::CallEnded& ended, co
     }
     hold.fence = lease.fence;
     hold.is_confirmed = true;
+    if (is_lease_of_lock(key.first) && (lease.term != hold.term || hold.is_moving)) {  // I5
+        hold.term = lease.term;
+        turn.out.persist(Table::fences, view_of(record_key(key.first, key.second)),
+                         KeptHold{hold.term});
+    }
     if (std::exchange(hold.is_moving, false)) hold.kept_until = now + lease.term;
     if (hold.program) {
         hold.until = ended.valid_until.value_or(now);
         tell(hold, ended, turn);
     }
     // A response that was slow leaves less time for the next renewal.
-    const BootTime latest = hold.program ? std::max(now, hold.until - hold.term / 2) : hold.until;
+    const Duration needed = std::max(hold.term / 2, round_trips_to_renew * round_trip());
+    const BootTime latest = hold.program ? std::max(now, hold.until - needed) : hold.until;
     timers_.set(key, std::min(latest, now + hold.term / renewals_per_term));
 }
 

@@ -15,6 +15,8 @@
 //   I3  Releasing is one change that may be made again: it is repeated until a majority answers.
 //   I4  A lease that has moved here is not released for a term, because its program may never have
 //       heard of this hold, and rely on what another node told it.
+//   I5  The term of an act, a claim or a task's lock grows with the round trip to a quorum. Its
+//       program may rely on that term after a restart or a resumption, so it is not released then.
 //
 // Not thread safe.
 #pragma once
@@ -45,6 +47,11 @@ public:
     // Takes the end of a call that this part made; false: it made no such call.
     [[nodiscard]] bool take(const quorum::CallEnded& ended, const Turn& turn);
 
+    // The error for a grant that came too late to be of use, if the round trip explains that.
+    [[nodiscard]] std::optional<Error> fault_in_grant(const std::string& name,
+                                                      const quorum::CallEnded& ended,
+                                                      BootTime needed_until) const;
+
     void on_tick(const Turn& turn);
 
     [[nodiscard]] std::optional<BootTime> next_deadline() const { return timers_.next(); }
@@ -64,9 +71,12 @@ private:
         BootTime until{};  // acquiring: gives up; held: may no longer count on it, or is given up
         bool is_confirmed = false;  // the quorum has applied a request since the program came
         bool is_moving = false;     // another node holds it under this session
-        BootTime kept_until{};      // I4
+        BootTime kept_until{};      // I4, I5
     };
 
+    [[nodiscard]] Duration round_trip() const;
+    [[nodiscard]] Duration grown_term(const Key& key, Duration term) const;
+    void renew(const quorum::Caller& caller, const Key& key, const Hold& hold, const Turn& turn);
     void step(const Key& key, const Turn& turn);
     void on_acquired(const Key& key, Hold& hold, const quorum::CallEnded& ended, const Turn& turn);
     void on_renewed(const Key& key, Hold& hold, const quorum::CallEnded& ended, const Turn& turn);
@@ -81,6 +91,7 @@ private:
     void tell_last(Hold& hold, const quorum::CallEnded& ended, const Key& key, const Turn& turn);
 
     quorum::Quorum& quorum_;
+    const gossip::Gossip& gossip_;
     ServiceCalls& calls_;
     NodeId self_;
     Boot boot_;

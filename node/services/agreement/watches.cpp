@@ -35,7 +35,8 @@ void Lookouts::on_tick(const Turn& turn) {
         const auto& [name, subject] = lookouts_.at(*program).place;
         const CallId call = calls_.next_id();
         asked_[call] = *program;
-        const quorum::Caller caller{call, name, turn.now.boot_time + read_within};
+        const Duration within = quorum_.registers().time_allowed(read_within);
+        const quorum::Caller caller{call, name, turn.now.boot_time + within};
         if (subject == Subject::lease)
             quorum_.show_lease(caller, turn.now, turn.out);
         else

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import closing, suppress
+from typing import Any
 
 from ..errors import Error
 from .wire import Broken, Connection, document_in, request_bytes
@@ -34,6 +35,11 @@ async def _extend(
     with suppress(Error, Broken), closing(await connect()) as connection:
         connection.deadline = deadline
         members = document_in(await connection.ask(request_bytes("GET", "/v1/members")))["items"]
-        farthest = max((each.get("round_trip_us") or 0 for each in members), default=0) / 1e6
         if late.deadline == deadline:  # it still waits for the same response
-            late.deadline += max(0.0, min(ROUND_TRIPS * farthest, LONGEST) - DEFAULT_TIMEOUT)
+            late.deadline += growth(members)
+
+
+def growth(members: list[dict[str, Any]]) -> float:
+    """The seconds by which a node with these members extends the default timeout."""
+    farthest: float = max((each.get("round_trip_us") or 0 for each in members), default=0) / 1e6
+    return max(0.0, min(ROUND_TRIPS * farthest, LONGEST) - DEFAULT_TIMEOUT)

@@ -15,7 +15,7 @@ import type { Peer } from "../transport/peer.js";
 import { pathOf, queryOf, randomId } from "../values.js";
 import type { Attempt } from "./attempt.js";
 
-const TERM = 5000;
+const TERM = 5000; // the node extends it where the voters are far away
 const WAIT = 3_600_000; // of one request for the lease
 
 export class RunLocks {
@@ -97,7 +97,7 @@ class Lease {
       try {
         const streaming = { signal: this.#ending.signal, onOpen };
         for await (const item of transport.stream<HoldStream>(target, streaming)) {
-          if (item.event === "held") this.#renew(item.data.fence, item.data.until_boot_ms);
+          if (item.event === "held") this.#renew(item.data);
           if (item.event === "over" && this.fence) this.#lose();
         }
       } catch (error) {
@@ -109,11 +109,11 @@ class Lease {
     }
   }
 
-  #renew(fence: number, untilBootMs: number): void {
-    const left = untilBootMs + (this.#stream?.peer.clockOffset ?? 0) - sinceBoot();
+  #renew(held: { fence: number; term_ms: number; until_boot_ms: number }): void {
+    const left = held.until_boot_ms + (this.#stream?.peer.clockOffset ?? 0) - sinceBoot();
     this.#cancelExpiry?.();
-    this.#cancelExpiry = after(Math.min(left, TERM), () => this.#lose());
-    this.fence = fence;
+    this.#cancelExpiry = after(Math.min(left, held.term_ms), () => this.#lose());
+    this.fence = held.fence;
     this.changed.notify();
   }
 
