@@ -236,8 +236,11 @@ private:
 
     void take_keep_worker(const std::string& skill, const Value& rules) {
         const std::string place = below(below("skills", skill), "keep_worker");
-        const Duration keep = policy_.worker_keeps_[skill] = time_at(place, rules["keep_worker"]);
-        if (keep > limits::task_duration_max) fault(place, "expected at most 30d");
+        const auto* text = rules["keep_worker"].as<std::string>();
+        const auto keep = text == nullptr ? std::nullopt : parse_duration(*text);
+        if (!keep || *keep <= Duration{0} || *keep > limits::task_duration_max)
+            return fault(place, R"(expected a time above zero and at most 30d, such as "60s")");
+        policy_.worker_keeps_[skill] = *keep;
         if (rules["max_running"].is_null() && rules["rate"].is_null()) return;
         fault(place,
               "a skill with max_running or rate cannot have it, because permits end after 10 s");

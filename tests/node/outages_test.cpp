@@ -122,6 +122,11 @@ TEST_CASE("keep_worker needs a time, and a skill without limits", "[outages]") {
         REQUIRE_FALSE(policy);
         CHECK_THAT(policy.error().message, Catch::Contains("skills.work.keep_worker"));
     }
+    for (const Value& time : {Value("0s"), Value("31d"), Value(60), Value()}) {
+        const auto policy = Policy::parse(keeping({{"keep_worker", time}}));
+        REQUIRE_FALSE(policy);
+        CHECK_THAT(policy.error().message, Catch::Contains("at most 30d"));
+    }
 }
 
 TEST_CASE("keep_worker is refused below level 16", "[outages]") {
