@@ -12,6 +12,7 @@ target_sources(starling_auction PRIVATE
   announcer/backlog.cpp
   announcer/concluded_tasks.cpp
   announcer/custodian_requests.cpp
+  announcer/kept_runs.cpp
   announcer/proposer.cpp
   announcer/replies.cpp
   announcer/round.cpp

@@ -17,6 +17,12 @@ std::vector<T> joined(std::vector<T> a, std::vector<T> b) {
     return a;
 }
 
+bool reaches_voters(const Members& members) {
+    const auto is_alive = [&](const NodeId& node) { return members.is_alive(node); };
+    const Seats& seats = members.seats();
+    return std::cmp_greater_equal(std::ranges::count_if(seats.seated, is_alive), seats.majority());
+}
+
 }  // namespace
 
 Auctions::Auctions(Setup setup, const RecordSource& records, Moment now)
@@ -119,7 +125,10 @@ bool Auctions::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, M
 void Auctions::on_member_alive(const NodeId& node, Boot boot, Moment now, Effects& out) {
     if (node == members_.self() || members_.is_boot(node, boot)) return;
     step(now, out, [&] {
+        const bool was_cut_off = !reaches_voters(members_);
         members_.alive(node, boot);
+        if (was_cut_off && reaches_voters(members_))
+            members_.silent(members_.self(), now.boot_time);
         custodian_.on_members_changed(now.boot_time);
         custodian_.on_back(node, out);
         announcer_.on_member_alive(node, boot, now, out);

@@ -15,6 +15,20 @@ std::size_t size_of(const TaskView& view) {
            view.custodians.size() * 40 + view.after.size() * 20;
 }
 
+// A replica knows of a run only by its attempt, and may be the only one that responds.
+void show_run(TaskView& view, const Record& record, const Members& members) {
+    if (view.attempts.empty() || view.attempts.back().end != AttemptEnd::running) return;
+    Attempt& run = view.attempts.back();
+    if (view.source == Source::custodian && view.state == TaskState::open) {
+        view.state = run.run > 0 ? TaskState::running : TaskState::awarded;
+        view.winner = run.node;
+        view.worker = run.worker.agent;
+    }
+    const bool is_kept = record.spec.keep_worker > Duration{0} && !is_final(view.state);
+    if (is_kept && view.winner == run.node && members.is_silent(run.node))
+        run.reason = "its node is silent, and the task waits for it";
+}
+
 }  // namespace
 
 QueryAnswer Auctions::answer_of(const Query& query, BootTime now) const {
@@ -28,9 +42,12 @@ QueryAnswer Auctions::answer_of(const Query& query, BootTime now) const {
             view = run;
         }
     }
+    const Custody* custody = custodian_.find(task);
+    const Work* work = announcer_.work_of(task);
+    if (view && (custody != nullptr || work != nullptr))
+        show_run(*view, custody != nullptr ? custody->record : work->record, members_);
     answer.more = !view && !members_.votes();
     if (view) answer.views.push_back(std::move(*view));
-    const Custody* custody = custodian_.find(task);
     if (custody != nullptr) answer.record = custody->record;
     if (custody != nullptr && query.wants_head) answer.head = custody->head;
     answer.has_handlers = query.seeks_handlers && participant_.has_handlers(task, now);

@@ -1,5 +1,6 @@
 #include "auction/announcer/announcer.hpp"
 
+#include "auction/announcer/kept_runs.hpp"
 #include "auction/task/retry.hpp"
 #include "base/assert.hpp"
 #include "base/hash.hpp"
@@ -37,7 +38,8 @@ TaskState state_of(const Work& work) {
         case Stage::collecting:
             return TaskState::open;
         case Stage::awarded:
-            return TaskState::awarded;
+            return awaits_kept_winner(work) && work.winner->continues ? TaskState::running
+                                                                      : TaskState::awarded;
         case Stage::running:
         case Stage::storing:
             return TaskState::running;
@@ -395,6 +397,11 @@ void Announcer::on_member_alive(const NodeId& node, Boot boot, Moment now, Effec
             work.confirm_at = now.boot_time + shared_.timing.resend_base;
         }
         arm(work);
+        // A run was awaited without knowing its boot. If that has ended, the node declines.
+        if (work.winner && work.winner->node == node && work.winner->continues &&
+            (work.stage == Stage::awarded || work.winner->boot == Boot{})) {
+            work.winner->boot = boot;
+        }
         // It restarted faster than anybody noticed: what it ran is lost.
         const bool lost = work.winner && work.winner->node == node && work.winner->boot < boot;
         if (lost && work.stage == Stage::running) lose(work, AttemptEnd::crashed, now, out);

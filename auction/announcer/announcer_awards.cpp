@@ -1,5 +1,6 @@
 // The runner and the winner of a round: award, lease, result.
 #include "auction/announcer/announcer.hpp"
+#include "auction/announcer/kept_runs.hpp"
 #include "auction/task/retry.hpp"
 #include "auction/task/suspects.hpp"
 #include "base/assert.hpp"
@@ -45,8 +46,10 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
     const Attempts earlier = counted_attempts(work);
     Attempt& attempt = attempt_of(work.attempts, work.epoch(), bid.node);
     if (bid.standing != Standing::able) attempt.run = last_run_at(work.attempts, bid.node);
-    if (const Attempt* before = bid.continues ? find_attempt(earlier, *bid.continues) : nullptr)
+    if (const Attempt* before = bid.continues ? find_attempt(earlier, *bid.continues) : nullptr) {
         attempt.run = before->run;
+        attempt.worker = before->worker;
+    }
     inherit(attempt, earlier);
     attempt.started_ms = wall_ms(now.wall);
     ++shared_.counters.awarded;
@@ -58,7 +61,10 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
     }
     out.trace(Event::task_awarded, work.record.id.prefix(), work.epoch().round, bid.node.prefix(),
               bid.cost);
+    // A successor can wait only for a run that the replicas know of.
+    if (awaits_kept_winner(work)) confirm_epoch(work, now.boot_time, out);
     send_award(work, now.boot_time, out);
+    work.lease_until = lease_end(work, shared_.timing, now.boot_time);
     work.act_at = now.boot_time + shared_.timing.agree_within / 2;
     arm(work);
 }
@@ -123,7 +129,7 @@ void Announcer::run(Work& work, Moment now, Effects& out) {
 // I11
 void Announcer::confirm_epoch(Work& work, BootTime now, Effects& out) {
     work.confirm_at.reset();
-    if (work.stage != Stage::running) {
+    if (work.stage == Stage::open || work.stage == Stage::collecting) {
         work.confirm_at = now + shared_.timing.duty;
         // Workers decline an outdated epoch. Other tasks ask rarely, because thousands may wait.
         const auto turn = (now - work.acknowledged.value_or(now)) / shared_.timing.duty;
@@ -184,7 +190,18 @@ std::optional<Verdict> Announcer::on_renew(const NodeId& from, const Renew& mess
 // No agreement in time, or the bid was taken back: once more, then the next.
 void Announcer::next_award(Work& work, Moment now, Effects& out) {
     const bool there = shared_.members.is_alive(work.winner->node);
-    if (work.repetitions++ == 0 && there && now.boot_time >= work.act_at) {
+    if (awaits_kept_winner(work)) {
+        const auto end = end_of_wait(work, work.winner->node, shared_.members, now.boot_time);
+        if (!end && now.boot_time < work.lease_until) {
+            ++work.repetitions;
+            if (there) send_award(work, now.boot_time, out);
+            work.act_at = now.boot_time + shared_.timing.renew_every();
+            return arm(work);
+        }
+        if (work.winner->continues)
+            return lose(work, end.value_or(AttemptEnd::lease_lost), now, out);
+        work.runners_up.clear();  // their bids are old by now
+    } else if (work.repetitions++ == 0 && there && now.boot_time >= work.act_at) {
         STARLING_PROBE(award_sent_again);
         send_award(work, now.boot_time, out);
         work.act_at = now.boot_time + shared_.timing.agree_within / 2;
@@ -339,7 +356,10 @@ std::optional<Verdict> Announcer::on_inform(const NodeId& from, const Inform& me
     }
     // The worker repeats its result under the epoch with which it gets the task back.
     const bool has_rival = work->winner || (work->returned && work->returned->node == from);
-    if (has_rival && message.is_plain && on_return(*work, from, message.epoch, now, out)) {
+    const bool is_awaited =
+        awaits_kept_winner(*work) && work->winner->node == from && work->winner->continues;
+    if (is_awaited ||
+        (has_rival && message.is_plain && on_return(*work, from, message.epoch, now, out))) {
         answer(InformVerdict::stored);
         return Verdict::done;
     }

@@ -1,5 +1,6 @@
 // The runner and the custodians: recording, epochs, outcomes.
 #include "auction/announcer/announcer.hpp"
+#include "auction/announcer/kept_runs.hpp"
 #include "auction/task/retry.hpp"
 #include "base/assert.hpp"
 #include "base/buggify.hpp"
@@ -103,7 +104,9 @@ Verdict Announcer::on_granted(const NodeId& from, const GrantAnswer& message, Mo
     // The successor takes the run over. Its renewals would then stop coming here, and this node
     // would outbid the successor to start the task again, and the successor would do the same.
     // Until the replicas know of the run, only this node can pass a cancellation on to it.
-    const bool loses_run = work->stage == Stage::running && !work->confirm_at && is_lower &&
+    const bool is_reported = (work->stage == Stage::running && !work->confirm_at) ||
+                             (awaits_kept_winner(*work) && work->repetitions > 0);
+    const bool loses_run = is_reported && is_lower &&
                            is_successor(*work, message.highest, shared_.members, now.boot_time);
     const bool is_displaced =
         loses_run ||
@@ -241,6 +244,8 @@ void Announcer::follow_intent(Work& work, Moment now, Effects& out) {
     if (work.intent == Intent::award && has_foreign_run(work)) work.intent = Intent::resume;
     const bool runs = work.intent == Intent::award || work.intent == Intent::resume;
     if (runs && (store_head(work, now, out) || award_returned(work, now, out))) return;
+    if (const auto kept = runs ? take_kept_run(work, shared_.members, now) : std::nullopt)
+        return award(work, *kept, now, out);
     switch (work.intent) {
         case Intent::award:
             if (work.runners_up.empty()) {

@@ -1,4 +1,4 @@
-// Custodian: what it tells a coordinator that has lost a task to another one.
+// Custodian: what it tells the former coordinators and custodians of a task.
 #include "auction/custodian/custodian.hpp"
 
 #include <algorithm>
@@ -26,6 +26,23 @@ void send_displacement(const Members& members, const TaskId& task, const Epoch& 
 void Custodian::tell_displaced(const Custody& entry, const Epoch& epoch, Effects& out) const {
     if (entry.is_suspended() || entry.held) return;
     send_displacement(members_, entry.record.id, entry.highest, epoch, out);
+}
+
+void Custodian::tell_moved(const TaskId& task, const NodeId& node, Effects& out) {
+    if (rehomed_.contains(task)) tell_moved(entries_.at(task), node, out);
+}
+
+void Custodian::tell_moved(const Custody& entry, const NodeId& node, Effects& out) {
+    const auto& before = entry.record.before;
+    if (node == members_.self()) return;
+    // One that is a custodian still may have missed the move, and what came of it.
+    if (std::find(before.begin(), before.end(), node) == before.end()) return;
+    if (lacks_result(entry)) {
+        static_cast<void>(await(entry, node, Return{}, out));
+        return;
+    }
+    out.send(node,
+             StoreResult{entry.record.id, entry.record.home, *entry.held, true, entry.attempts});
 }
 
 // A node that was only paused has seen no member go, so it has no reason to ask.

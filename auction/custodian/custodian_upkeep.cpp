@@ -61,6 +61,13 @@ std::optional<BootTime> deadline_after(BootTime now, Duration left) {
     return now + left;
 }
 
+// A run cannot store its steps until a coordinator has given it the highest epoch.
+bool needs_award(const Custody& entry, const Members& members) {
+    const Attempt* run = entry.running_attempt();
+    return run != nullptr && members.is_alive(run->node) &&
+           (!run->executed || run->epoch < entry.highest);
+}
+
 void restore(Custody& custody, CustodyState state) {
     custody.highest = state.highest;
     custody.held = std::move(state.held);
@@ -322,7 +329,7 @@ void Custodian::ask_soon(const Custody& entry, BootTime now) {
 
 void Custodian::adopt_soon(const Custody& entry, BootTime now) {
     if (entry.is_suspended() || orphans_.contains(entry.record.id)) return;
-    if (entry.awaits_silent_node(members_, now))
+    if (entry.awaits_silent_node(members_, now) && !needs_award(entry, members_))
         return timers_.set(entry.record.id, now + timing_.adopt_step);
     orphans_.insert(entry.record.id);
     // The rank counts only custodians that can be reached, so that nobody waits for the dead.
@@ -368,23 +375,6 @@ void Custodian::on_members_changed(BootTime now) {
         if (gone) adopt_soon(entry, now);
         if (!gone && orphans_.contains(task)) watch(entry, now);
     }
-}
-
-void Custodian::tell_moved(const TaskId& task, const NodeId& node, Effects& out) {
-    if (rehomed_.contains(task)) tell_moved(entries_.at(task), node, out);
-}
-
-void Custodian::tell_moved(const Custody& entry, const NodeId& node, Effects& out) {
-    const auto& before = entry.record.before;
-    if (node == members_.self()) return;
-    // One that is a custodian still may have missed the move, and what came of it.
-    if (std::find(before.begin(), before.end(), node) == before.end()) return;
-    if (lacks_result(entry)) {
-        static_cast<void>(await(entry, node, Return{}, out));
-        return;
-    }
-    out.send(node,
-             StoreResult{entry.record.id, entry.record.home, *entry.held, true, entry.attempts});
 }
 
 void Custodian::on_moved(const Record& record, BootTime now, Effects& out) {

@@ -104,8 +104,12 @@ void Members::gone(const NodeId& node) {
     drop(node);
 }
 
+// If this node was the silent one, it does not know how long the others have been.
 void Members::silent(const NodeId& node, BootTime now) {
-    if (node == self_) return;  // I1
+    if (node == self_) {  // I1
+        for (auto& [other, since] : silent_) since = now;
+        return;
+    }
     gone(node);
     silent_[node] = now;
 }

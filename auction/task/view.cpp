@@ -18,7 +18,8 @@ void count_attempts(TaskView& view) {
 
 auto weight(const TaskView& view) {
     return std::make_tuple(view.epoch.life(), is_final(view.state), view.generation, view.epoch,
-                           view.source, view.state == TaskState::waiting);
+                           view.source, view.state == TaskState::waiting,
+                           view.state == TaskState::running);
 }
 
 WaitReason reason_of_wait(const Wait& wait) {

@@ -60,6 +60,12 @@ struct Outage : World {
 
     [[nodiscard]] Attempts attempts() { return show(ann, task).value().attempts; }
 
+    void check_shown_as_silent() {
+        const TaskView shown = show(ann, task).value();
+        CHECK((shown.state == TaskState::running && shown.winner == id(first)));
+        CHECK_THAT(shown.attempts.back().reason, Catch::Contains("silent"));
+    }
+
     void check_done_by(std::size_t node) {
         run(3s);
         REQUIRE(outcome(task));
@@ -315,6 +321,7 @@ TEST_CASE("a task moves when keep_worker has passed", "[auction][outages]") {
     world.isolate(first);
     world.run(18s);
     CHECK(world.runs.size() == 1);
+    world.check_shown_as_silent();
     world.run(7s);
     CHECK(world.runs.size() == 2);
     CHECK(world.attempts().at(0).end == AttemptEnd::lease_lost);
@@ -357,6 +364,136 @@ TEST_CASE("a kept worker reports its failure when it returns", "[auction][outage
     world.cut_off(first, 20s);
     world.run(10s);
     CHECK(world.outcome(world.task).value().reason == "failed: no such dock");
+}
+
+// With a key, without one, or stored only at its coordinator.
+TaskSpec kept_task(std::uint64_t kind, Duration keep_worker = 60s) {
+    TaskSpec spec = long_task(keep_worker);
+    if (kind > 0) spec.key.clear();
+    if (kind > 1) spec.local_key = "trip";
+    return spec;
+}
+
+TEST_CASE("a coordinator that restarts or adopts waits for a kept worker", "[auction][outages]") {
+    const std::uint64_t kind = GENERATE(0U, 1U, 2U);
+    const Duration silent_for = GENERATE(0s, 10s);  // zero: the coordinator was its gateway
+    const bool ends_meanwhile = GENERATE(false, true);
+    CAPTURE(kind, silent_for.count(), ends_meanwhile);
+    Outage world(kept_task(kind), ann);
+    if (kind == 0) world.write(first, world.runs[0], a_step());
+    world.run(100ms);
+    world.isolate(first);
+    world.run(silent_for);
+    for (const std::size_t node : {ann, bob, eve, ann}) {
+        world.crash(node);
+        if (silent_for == 0s) world.declare_gone(node, Leaving::left);
+        world.run(1500ms);
+        world.restart(node);
+        world.run(5s);
+    }
+    world.check_shown_as_silent();
+    if (kind == 0) world.write(first, world.runs[0], a_step());
+    if (ends_meanwhile) world.finish(first, world.runs[0], Bytes{1});
+    world.heal();
+    world.run(10s);
+    if (!ends_meanwhile) {
+        world.cut_off(first, 5s);
+        world.run(70s);
+        world.finish(first, world.runs[0], Bytes{1});
+    }
+    world.check_done_by(first);
+    CHECK(world.runs.size() == 1);
+    CHECK(world.stopped.empty());
+}
+
+TEST_CASE("a new coordinator moves a kept task when its run is lost or its time has passed",
+          "[auction][outages]") {
+    Outage world(kept_task(GENERATE(0U, 2U), 20s), ann);
+    const int fault = GENERATE(0, 1, 2, 3);
+    CAPTURE(fault);
+    world.isolate(first);
+    world.crash(ann);
+    world.restart(ann);
+    world.run(18s - (fault == 0 ? 0s : 12s));
+    CHECK(world.runs.size() == 1);
+    if (fault == 1) world.declare_gone(first, Leaving::left);
+    if (fault >= 2) world.crash(first);
+    if (fault == 3) {
+        world.heal();
+        world.restart(first);
+    }
+    world.run(8s);
+    CHECK(world.runs.size() == 2);
+}
+
+TEST_CASE("a kept task waits for a worker whose link fails during the award",
+          "[auction][outages]") {
+    World world({.nodes = 7, .detect = 2s, .voters = 3});
+    world.set_handler([](World& all, std::size_t node, const Assignment&) { all.isolate(node); });
+    world.set_filter([](std::size_t, std::size_t, Kind kind) { return kind != Kind::agree; });
+    for (const std::size_t node : {first, second}) world.serve(node, "quote", 1, {});
+    world.run(200ms);
+    const TaskId task = world.offer(dan, long_task(20s));
+    if (GENERATE(false, true)) world.at(100ms, [&] { world.crash(dan); });
+    world.run(19s);
+    CHECK(world.executions(task) == 1);
+    world.run(8s);
+    CHECK(world.executions(task) == 2);
+}
+
+TEST_CASE("a replica does not count its own outage against a kept worker", "[auction][outages]") {
+    Outage world(long_task(20s));
+    world.isolate(bob);
+    world.run(GENERATE(19s, 30s));
+    world.split({first, dan});
+    world.heal({first, dan});
+    world.run(15s);
+    CHECK(world.runs.size() == 1);
+}
+
+TEST_CASE("a kept run goes on if the coordinator that waited for it is silent at its return",
+          "[auction][outages]") {
+    Outage world(long_task(60s));
+    world.isolate(first);
+    world.crash(dan);
+    world.run(6s);
+    const std::size_t adopter = world.index_of(world.attempts().back().epoch.granter);
+    world.heal();
+    world.isolate(adopter);
+    world.write(first, world.runs[0], a_step());
+    world.run(20s);
+    CHECK(world.stopped.empty());
+    world.finish(first, world.runs[0], Bytes{1});
+    world.check_done_by(first);
+}
+
+TEST_CASE("a kept task runs once despite random outages and restarts of other nodes",
+          "[auction][outages]") {
+    for (std::uint64_t seed = 1; seed <= effort(300); ++seed) {
+        Rng rng(seed);
+        const std::uint64_t kind = rng.below(3);
+        const std::size_t coordinator = rng.below(7);
+        Outage world(kept_task(kind, 120s), coordinator);
+        for (const std::size_t node : {bob, dan, fay}) world.serve(node, "quote", 1, {});
+        for (int outage = 0; outage < 4; ++outage) {
+            const std::size_t node = rng.chance(1, 2) ? coordinator : rng.below(7);
+            if (rng.chance(3, 4)) world.isolate(first);
+            if (rng.chance(1, 3)) world.isolate(rng.below(7));
+            world.run(rng.between(Duration{0s}, Duration{4s}));
+            if (node != first) world.crash(node);
+            world.run(rng.between(Duration{0s}, Duration{4s}));
+            world.restart(node);
+            world.run(rng.between(Duration{0s}, Duration{6s}));
+            world.heal();
+            world.run(rng.between(Duration{100ms}, Duration{5s}));
+        }
+        world.run(rng.chance(1, 10) ? 130s : 10s);
+        CAPTURE(seed, world.describe(world.task));
+        CHECK(world.runs.size() == 1);
+        CHECK(world.stopped.empty());
+        world.finish(first, world.runs[0], Bytes{1});
+        world.check_done_by(first);
+    }
 }
 
 }  // namespace

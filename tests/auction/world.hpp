@@ -121,7 +121,7 @@ public:
     void isolate(std::size_t node);
     // These nodes from all others; both sides take the other one for dead at once.
     void split(const std::set<std::size_t>& island);
-    void heal();
+    void heal(const std::set<std::size_t>& except = {});  // these nodes stay cut off
     // Everybody is told that the node is gone, whatever it does.
     void declare_gone(std::size_t node, Leaving leaving = Leaving::dead);
     void declare_alive(std::size_t node);

@@ -175,8 +175,11 @@ void World::split(const std::set<std::size_t>& island) {
     }
 }
 
-void World::heal() {
-    const auto cuts = std::exchange(cuts_, {});
+void World::heal(const std::set<std::size_t>& except) {
+    const auto cuts = cuts_;
+    std::erase_if(cuts_, [&](const auto& each) {
+        return !except.contains(each.first) && !except.contains(each.second);
+    });
     for (const auto& [a, b] : cuts) {
         if (hosts_[a].core && hosts_[b].core) connect(a, b);
     }
