@@ -49,6 +49,10 @@ void CustodyCheck::on_traced(std::uint32_t host, const TraceRecord& record, Dura
     if (record.event == Event::keys_dropped) drop_keys(host);
     if (!members_changed(record.event)) return;
     silent_[host].erase(record.fields[0]);
+    // A host that regains its quorum waits afresh, and this check does not know the voters.
+    if (record.event == Event::member_alive) {
+        for (auto& [member, since] : silent_[host]) since = now;
+    }
     if (record.event == Event::member_dead &&
         record.fields[3] == static_cast<std::uint64_t>(gossip::Cause::silent)) {
         silent_[host].emplace(record.fields[0], now);

@@ -25,6 +25,18 @@ bool is_outage_fault(const Fault& fault) {
     return fault.kind == FaultKind::cut || fault.kind == FaultKind::pause;
 }
 
+bool is_outage_or_restart(const Fault& fault) {
+    return is_outage_fault(fault) || fault.kind == FaultKind::crash ||
+           fault.kind == FaultKind::leave;
+}
+
+// Whether no worker can be silent for `keep_worker`, and none can seem to have crashed.
+bool are_runs_kept(const std::vector<Fault>& faults, bool may_fake_refusals, Duration keep_worker,
+                   Duration settled_at) {
+    return keep_worker > settled_at && !may_fake_refusals &&
+           std::ranges::all_of(faults, is_outage_or_restart);
+}
+
 bool may_fake_refusal(const Fault& fault) {
     const bool alters_frames = fault.kind >= FaultKind::flip && fault.kind <= FaultKind::equivocate;
     return alters_frames || changes_address(fault.kind) || fault.kind == FaultKind::join;
@@ -75,6 +87,11 @@ void TripLoad::add_task(std::uint64_t number) {
 void TripLoad::on_news(std::uint32_t host, const node::AssignmentNews& news) {
     const Award award = news.assignment.award;
     if (news.stop != TaskStop::none) return on_stop(host, award);
+    if (are_runs_kept(faults_, may_fake_refusals_, keep_worker_,
+                      setup_.healed_at + settles_within_)) {
+        check(kept_runs_stay, runs_[award.task].empty(), host,
+              "task " + award.task + " got a second run");
+    }
     runs_[award.task].push_back({host, award.epoch, now_});
     last_start_ = now_;
     after(rng_.between(trip_max / 2, trip_max), [this, host, award] {
@@ -136,7 +153,8 @@ void TripLoad::survey(Duration /*now*/, Clients& /*clients*/) {
 }
 
 void TripLoad::judge(const TaskInfo& task) {
-    const bool is_kept = has_only_outages_ && keep_worker_ > setup_.healed_at + settles_within_;
+    const bool is_kept = are_runs_kept(faults_, may_fake_refusals_, keep_worker_,
+                                       setup_.healed_at + settles_within_);
     for (const TaskAttempt& attempt : task.attempts) {
         if (!may_fake_refusals_) {
             check(silence_is_no_crash,

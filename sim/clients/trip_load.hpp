@@ -4,11 +4,12 @@
 // Invariants:
 //   silence_is_no_crash  an attempt ends as `crashed` only on a host whose process ended. Plans
 //                        with lies, relays or new addresses are excused, as these fake refusals
+//   kept_runs_stay       no lease is lost and no run begins beside another one, if the faults are
+//                        partitions, pauses and restarts that end before `keep_worker` has passed
 //
 // These hold in a plan whose only faults are partitions and pauses:
 //   oldest_runs_go_on    a run that began in a calm time is never stopped in favour of a newer one
 //   one_run_goes_on      once the mesh has healed, no task has two runs
-//   kept_runs_stay       no lease is lost if the faults end before `keep_worker` has passed
 //   trips_end            every acknowledged task is done at the survey, if it had the time
 //
 // Not thread safe.

@@ -206,7 +206,7 @@ TEST_CASE("a trip that is blamed, moved, repeated or left undone is found", "[si
     }
     SECTION("repeated") {
         mesh.assign("trip", {}, "trip", 2);
-        expected = {"one_run_goes_on"};
+        expected = {"kept_runs_stay", "one_run_goes_on"};
     }
     SECTION("the first run is stopped") {
         mesh.assign("trip", {}, "trip", 2);
@@ -214,7 +214,7 @@ TEST_CASE("a trip that is blamed, moved, repeated or left undone is found", "[si
         shown.attempts[0].epoch = mesh.assign("trip", {}, "trip", 1, TaskStop::lost);
         mesh.run_to(11s);
         shown.state = TaskState::done;
-        expected = {"oldest_runs_go_on"};
+        expected = {"kept_runs_stay", "oldest_runs_go_on"};
     }
     SECTION("undone") {
         shown.state = TaskState::dead;
