@@ -13,6 +13,8 @@
 //       link may have become slow meanwhile.
 //   I2  A delay that the smallest window does not shorten is other traffic's. Up to `ambient_max`
 //       of it counts as part of the round trip, or that traffic would starve this connection.
+//   I3  A longer delay that a larger window does not lengthen is distance. The kernel keeps its
+//       least round trip for minutes after a node has moved to a much longer link.
 //
 // Times are those of any one clock. Not thread safe.
 #pragma once
@@ -67,6 +69,7 @@ private:
     Duration sent_at_{};
     Duration used_at_{};
     Duration ambient_{};
+    Duration least_delay_{};  // since the window was last at its smallest (I3)
     std::optional<Round> round_;
 };
 

@@ -153,6 +153,25 @@ TEST_CASE("the delay of other traffic does not keep the window small", "[io][win
     CHECK(link.window.size() > 300'000);
 }
 
+TEST_CASE("the window grows again on a link that has become long", "[io][window]") {
+    FullLink link;
+    link.run(30, 1'000'000, 1ms);
+    link.run(10, 1'000'000, 1ms, 2s);
+    const std::uint64_t sent = link.sent;
+    const Duration began = link.now;
+    link.run(30, 1'000'000, 1ms, 2s);
+    CHECK(static_cast<std::int64_t>(link.sent - sent) / ((link.now - began) / 1s) > 500'000);
+}
+
+TEST_CASE("the window stays small on a slow link with a long queue", "[io][window]") {
+    FullLink link;
+    for (int round = 0; round < 60; ++round) {
+        const auto bytes = static_cast<std::int64_t>(link.window.size());
+        link.run(1, 8'000, 1ms, 1s + Duration{1s} * bytes / 8'000);
+        CHECK(link.window.size() <= 2 * SendWindow::bytes_min);
+    }
+}
+
 TEST_CASE("the fragments of several lanes are joined apart", "[io][fragments]") {
     const auto bulk = fragments_of(frame_of(Kind::batches, 2500), 1000);
     const auto vote = fragments_of(frame_of(Kind::accept, 1500), 1000);
