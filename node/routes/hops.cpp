@@ -41,18 +41,24 @@ bool is_valid(const Report& report) {
 
 }  // namespace
 
-Hops::Hops(const RouterSetup& setup, const RouterHost& host, const Links& links, Seals& seals)
+Hops::Hops(const RouterSetup& setup, const RouterHost& host, const Links& links, Seals& seals,
+           const Stalls& stalls)
     : key_(setup.key),
       boot_(setup.boot),
       verifier_(setup.verifier),
       host_(host),
       links_(links),
       seals_(seals),
+      stalls_(stalls),
       map_(setup.key.id().prefix()) {}
 
 bool Hops::may_run() const {
     const std::size_t members = host_.belonging_count();
     return host_.level() >= level_16 && members <= map_members_max;
+}
+
+Duration Hops::patience(const NodeId& peer) const {
+    return beat_patience + stalls_.allowance(peer);
 }
 
 void Hops::need(BootTime now, Effects& out) {
@@ -139,7 +145,7 @@ void Hops::on_beat(const NodeId& from, Hop& hop, const HopNews& news, BootTime n
     if (const auto member = host_.member_with(from.prefix())) hop.boot = member->boot;
     hop.must_send = true;
     hop.compare_at = now;
-    hop.expected_by = now + beat_patience + 2 * hop.round_trip;
+    hop.expected_by = now + patience(from) + 2 * hop.round_trip;
     lost_.erase(from);
 }
 
@@ -210,7 +216,7 @@ void Hops::follow_links(BootTime now) {
     for (const NodeId& peer : links_.direct()) {
         if (hops_.contains(peer)) continue;
         const OutletView view = links_.view(peer);
-        const BootTime by = std::max(now, view.since + dial_back_time) + beat_patience;
+        const BootTime by = std::max(now, view.since + dial_back_time) + patience(peer);
         const Duration guess = std::min(view.handshake / 5, hop_round_trip_max);
         hops_.emplace(peer, Hop{view.link, by + 2 * guess, guess});
         look_by(now);
@@ -227,7 +233,7 @@ void Hops::lose(const NodeId& peer, Hop& hop, BootTime now) {
 void Hops::expire(bool has_backlog, BootTime now, Effects& out) {
     for (auto& [peer, hop] : hops_) {
         if (!hop.answers) continue;
-        const BootTime silent_at = hop.next_beat + hop.round_trip + beat_patience;
+        const BootTime silent_at = hop.next_beat + hop.round_trip + patience(peer);
         if (now < silent_at || has_backlog) {
             look_by(silent_at);
             continue;

@@ -16,6 +16,7 @@
 #include "node/routes/hop_map.hpp"
 #include "node/routes/router.hpp"
 #include "node/routes/seals.hpp"
+#include "node/routes/stalls.hpp"
 
 #include <map>
 #include <optional>
@@ -32,7 +33,8 @@ public:
     static constexpr Duration report_pause = std::chrono::milliseconds{100};
 
     // All references outlive it.
-    Hops(const RouterSetup& setup, const RouterHost& host, const Links& links, Seals& seals);
+    Hops(const RouterSetup& setup, const RouterHost& host, const Links& links, Seals& seals,
+         const Stalls& stalls);
 
     // This node needs the map now.
     void need(BootTime now, Effects& out);
@@ -91,6 +93,7 @@ private:
     };
 
     [[nodiscard]] bool may_run() const;
+    [[nodiscard]] Duration patience(const NodeId& peer) const;
     void extend(BootTime until, const NodeId& by, BootTime now, Effects& out);
     void take(const NodeId& from, const SignedReport& whole);
     void pass_on(Prefix node, const NodeId& from);
@@ -112,6 +115,7 @@ private:
     const RouterHost& host_;
     const Links& links_;
     Seals& seals_;
+    const Stalls& stalls_;
     Decoder decoder_;
     HopMap map_;
     std::map<NodeId, Hop> hops_;

@@ -172,7 +172,7 @@ std::optional<BootTime> Pathfinder::response_due(const NodeId& peer, const Outle
 
 bool Pathfinder::is_silent(const NodeId& peer, const OutletView& view, BootTime now) {
     const auto due = response_due(peer, view);
-    return due && has_come(*due + silence_tolerated, now);
+    return due && has_come(*due + silence_tolerated + parts_.stalls.allowance(peer), now);
 }
 
 // On a long link, the detector calls every ping overdue before its response can have come.
@@ -255,6 +255,7 @@ bool Pathfinder::review_unlinked(const RouterHost::Known& peer, const OutletView
         return false;
     }
     if (!peer.is_alive) return false;
+    const BootTime allowed = parts_.stalls.allowed_until(peer.id, view.since);
     BootTime since = view.since;
     if (const auto found = failures_.find(peer.id); found != failures_.end()) {
         Failure& failure = found->second;
@@ -262,13 +263,13 @@ bool Pathfinder::review_unlinked(const RouterHost::Known& peer, const OutletView
         if (failure.how == LinkChange::refused) {
             return has_come(failure.since + refusal_outlived + 2 * parts_.host.farthest(), time);
         }
-        if (failure.how) return failure.how == LinkChange::failed;
+        if (failure.how) return failure.how == LinkChange::failed && has_come(allowed, time);
         since = std::max(since, failure.since);
     }
     if (parts_.links.direct().empty()) return false;
     // Just after its start, the node knows only the round trips of its nearest peers.
     const BootTime slow_at = since + silence_tolerated + 5 * usual_round_trip();
-    return has_come(std::max(slow_at, *began_ + limits::dial_timeout), time);
+    return has_come(std::max({slow_at, allowed, *began_ + limits::dial_timeout}), time);
 }
 
 void Pathfinder::on_trouble(const NodeId& peer, Moment now, Effects& out) {
@@ -404,7 +405,11 @@ bool Pathfinder::needs_map(BootTime now) {
     if (!without_quorum_) return false;
     if (count_missed(now) == 0 && std::ranges::none_of(failures_, is_unanswered)) return false;
     due_ = earlier(due_, now + review_period);
-    return has_come(*without_quorum_ + quorum_missed, now);
+    BootTime needed_at = *without_quorum_ + quorum_missed;
+    for (const NodeId& peer : parts_.links.peers()) {
+        needed_at = std::max(needed_at, parts_.stalls.allowed_until(peer, *without_quorum_));
+    }
+    return has_come(needed_at, now);
 }
 
 }  // namespace starling::node::routes

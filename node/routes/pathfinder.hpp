@@ -19,6 +19,7 @@
 #include "base/rng.hpp"
 #include "node/routes/hops.hpp"
 #include "node/routes/router.hpp"
+#include "node/routes/stalls.hpp"
 #include "node/routes/tunnels.hpp"
 
 #include <map>
@@ -37,6 +38,7 @@ public:
         Seals& seals;
         Tunnels& tunnels;
         Hops& hops;
+        const Stalls& stalls;
     };
 
     // All parts outlive it.

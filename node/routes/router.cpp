@@ -5,6 +5,7 @@
 #include "node/routes/pathfinder.hpp"
 #include "node/routes/seals.hpp"
 #include "node/routes/search.hpp"
+#include "node/routes/stalls.hpp"
 #include "node/routes/tunnels.hpp"
 
 #include <algorithm>
@@ -18,9 +19,9 @@ struct Router::Parts {
           links(links_in),
           seals(setup),
           tunnels(setup.key.id(), host, links, seals),
-          hops(setup, host, links, seals),
+          hops(setup, host, links, seals, stalls),
           search(setup, host, links, hops),
-          pathfinder(setup, {host, links, seals, tunnels, hops}) {}
+          pathfinder(setup, {host, links, seals, tunnels, hops, stalls}) {}
 
     void review(Moment now, Effects& out);
     [[nodiscard]] Duration longest_detour() const;
@@ -29,6 +30,7 @@ struct Router::Parts {
     const RouterHost& host;
     Links& links;
     routes::Seals seals;
+    routes::Stalls stalls;
     routes::Tunnels tunnels;
     routes::Hops hops;
     routes::Search search;
@@ -75,10 +77,12 @@ bool Router::on_frame(const NodeId& from, Kind kind, Reader& body, Moment now, E
 void Router::on_heard(const NodeId& from, const FrameHeader& header, BootTime now) {
     Parts& parts = *parts_;
     if (parts.pathfinder.on_heard(from)) parts.review_at = now;
-    const bool is_hello = header.kind == Kind::hello;
-    if (!is_hello && parts.hops.map() == nullptr) return;
     if (parts.host.level() < level_16 || parts.tunnels.is_routed_from(from, header.link)) return;
-    if (!is_hello) return parts.hops.on_heard(from, now);
+    parts.stalls.on_heard(from, header, now);
+    if (header.kind != Kind::hello) {
+        if (parts.hops.map() != nullptr) parts.hops.on_heard(from, now);
+        return;
+    }
     parts.pathfinder.on_greeted(from, now);
     parts.search.on_greeted(from);
     parts.review_at = now;
@@ -96,6 +100,7 @@ void Router::on_hint(const NodeId& peer, const std::string& address, Moment now,
 
 void Router::forget(const NodeId& peer) {
     parts_->seals.forget(peer);
+    parts_->stalls.forget(peer);
     parts_->tunnels.forget(peer);
     parts_->hops.forget(peer);
     parts_->search.forget(peer);

@@ -267,8 +267,8 @@ void RouteWorld::send(std::size_t from, std::size_t to, Kind kind, const Bytes& 
 
 Bytes RouteWorld::frame_of(std::size_t from, std::size_t to, Kind kind, ByteView body) const {
     const auto found = connections_.find({from, to});
-    const auto header = header_bytes(
-        {level_, kind, found == connections_.end() ? LinkId{} : found->second.link, 0});
+    const LinkId link = found == connections_.end() ? LinkId{} : found->second.link;
+    const auto header = header_bytes({level_, kind, link, sent_ms_of(now())});
     Bytes frame(header.begin(), header.end());
     append(frame, body);
     return frame;

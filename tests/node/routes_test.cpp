@@ -166,6 +166,34 @@ TEST_CASE("a link without another path waits, so a short outage loses nothing", 
     CHECK(world.traced[Event::map_started] == 0);
 }
 
+TEST_CASE("a link that has just recovered from a stall is kept through a longer one", "[routes]") {
+    RouteWorld world(5);
+    const bool has_map = GENERATE(false, true);
+    shape(world, [&](std::size_t lower, std::size_t higher) {
+        return !has_map || lower > 0 || higher == 4;
+    });
+    world.run(10s);
+    REQUIRE(world.router(1).has_map() == has_map);
+    const LinkId link = world.links(1).link_to(world.id(2));
+    std::uint64_t sent = 0;
+    for (const Duration stall : {400ms, 3000ms, 6000ms}) {
+        world.cut(1, 2);
+        world.send(1, 2, Kind::cfp, numbered(sent++));
+        world.send(2, 1, Kind::cfp, numbered(0));
+        world.run(stall);
+        world.heal(1, 2);
+        world.run(1s);
+    }
+    CHECK(world.links(1).link_to(world.id(2)) == link);
+    CHECK(numbers(world, 1, 2, Kind::cfp) == up_to(sent));
+
+    // A real break is still repaired, and as quickly as ever after a calm minute.
+    const bool was_calm = GENERATE(false, true);
+    if (was_calm) world.run(60s);
+    world.cut(1, 2);
+    CHECK(ms_until_linked(world) < (was_calm ? 2000 : 13'000));
+}
+
 TEST_CASE("suspects get more time only while several are silent, and the map forms", "[routes]") {
     RouteWorld world(5);
     world.run(5s);

@@ -33,6 +33,7 @@ public:
     void on_traced(std::uint32_t /*host*/, const TraceRecord& record, Duration now) override {
         if (record.event == Event::map_started && !map_started) map_started = now;
         if (record.event == Event::member_dead) deaths.push_back(now);
+        if (record.event == Event::link_routed) ++routings;
     }
 
     void on_started(std::uint32_t /*host*/, Boot /*boot*/, Duration /*now*/) override {}
@@ -45,6 +46,7 @@ public:
 
     std::optional<Duration> map_started;
     std::vector<Duration> deaths;
+    std::size_t routings = 0;
 };
 
 class Meter final : public Workload {
@@ -188,6 +190,12 @@ TEST_CASE("two sites replace a gateway in 2 s, and see its death in 4 s", "[sim]
     REQUIRE_FALSE(meter.notes.deaths.empty());
     CHECK(count_ms(meter.notes.deaths.front()) > 25'000);
     CHECK(count_ms(meter.notes.deaths.front() - 25s) <= 4000);
+}
+
+TEST_CASE("a full mesh that loses packets keeps its direct links", "[sim][routes]") {
+    const Meter meter("lossy_full_mesh");
+    CHECK(meter.notes.routings <= 15);
+    CHECK_FALSE(meter.notes.map_started);
 }
 
 TEST_CASE("an idle line and an idle grid cost little", "[sim][routes]") {
