@@ -117,7 +117,10 @@ void Ledger::ask_around(std::uint64_t request, Moment now, Effects& out) {
     }
     // A task with a local key is only with the node where it was offered.
     if (!inquiry.asked.contains(members_.self())) ask(request, members_.self(), out);
-    timers_.set(request, now.boot_time + timing_.answer_within);
+    // Five of the eight round trips are for dials, whose responses a watch gets in its next round.
+    const Duration linked_within = std::max(timing_.answer_within * 3 / 8, timing_.watch_cap);
+    const Duration within = timing_.answer_within;
+    timers_.set(request, now.boot_time + (watch ? std::min(within, linked_within) : within));
 }
 
 void Ledger::ask(std::uint64_t request, const NodeId& node, Effects& out) {

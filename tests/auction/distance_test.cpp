@@ -45,6 +45,23 @@ TEST_CASE("where answers are known to take long, no award is repeated before it 
     CHECK(world.sent[Kind::accept_proposal] == 1);
 }
 
+TEST_CASE("a silent member delays the news of a finished task by only three round trips",
+          "[auction][distance]") {
+    FarMembers far;
+    World& world = far.world;
+    const TaskId task = world.offer(ann, quote());
+    world.run(5s);
+    REQUIRE(world.outcome(task));
+    world.finished.clear();
+    world.step(eve, [](Auctions& core, Moment, Effects&) { core.on_round_trip(1s); });
+    // The coordinator's response would end the wait at once.
+    world.set_filter([](std::size_t from, std::size_t, Kind kind) {
+        return from != ann || kind != Kind::query_answer;
+    });
+    world.wait(eve, task);
+    CHECK(world.run_until([&] { return !world.finished.empty(); }, 3100ms));
+}
+
 TEST_CASE("a bid that comes too late for its round is taken while the task has no worker",
           "[auction][distance]") {
     FarMembers far(GENERATE(range(1U, 21U)));
