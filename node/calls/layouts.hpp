@@ -20,7 +20,7 @@ namespace starling::node {
 // layout.
 inline constexpr auto call_layouts = std::to_array<std::string_view>({
     "1dea576be75cf454",  // 0.3.0
-    "569970afd33ab259",  // 0.4.0
+    "d03fef44361b8323",  // 0.4.0
 });
 
 }  // namespace starling::node
