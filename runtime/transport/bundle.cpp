@@ -70,18 +70,21 @@ QueuedFrame Bundle::take() {
     return message;
 }
 
-std::vector<QueuedFrame> Bundle::take_by_lane() {
+std::vector<QueuedFrame> Bundle::take_by_lane(std::size_t message_bytes) {
+    std::vector<QueuedFrame> messages;
     std::array<Bundle, lane_count> lanes;
     for (ByteView entries(bytes_); !entries.empty();) {
         const ByteView frame = take_entry(entries);
         const auto header = node::read_header(frame);
         STARLING_ASSERT(header.has_value());
-        lanes.at(static_cast<std::size_t>(lane_of(header->kind)))
-            .add(frame.first(limits::frame_header_bytes), node::body_of(frame));
+        Bundle& lane = lanes.at(static_cast<std::size_t>(lane_of(header->kind)));
+        if (!lane.empty() && lane.size() + size_field_bytes + frame.size() > message_bytes) {
+            messages.push_back(lane.take());
+        }
+        lane.add(frame.first(limits::frame_header_bytes), node::body_of(frame));
     }
     bytes_.clear();
     frames_ = 0;
-    std::vector<QueuedFrame> messages;
     for (Bundle& lane : lanes) {
         if (!lane.empty()) messages.push_back(lane.take());
     }

@@ -37,9 +37,9 @@ public:
     // Empties the bundle. A single frame is sent as itself. REQUIRES: !empty().
     [[nodiscard]] QueuedFrame take();
 
-    // The same with a message for each lane, so that those which have to wait can overtake each
-    // other.
-    [[nodiscard]] std::vector<QueuedFrame> take_by_lane();
+    // The same with separate messages for each lane, so that those which have to wait can overtake
+    // each other. Only a single frame may exceed `message_bytes`.
+    [[nodiscard]] std::vector<QueuedFrame> take_by_lane(std::size_t message_bytes);
 
 private:
     Bytes bytes_;

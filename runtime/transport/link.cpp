@@ -131,6 +131,12 @@ bool Link::is_free_for(Lane lane, std::size_t size, BootTime now) {
     return LinkQueue::fits(lane, size, window_);
 }
 
+std::size_t Link::waiting_bundle_bytes() const {
+    if (!handshake_bytes_) return Bundle::bytes_max;
+    // Bundles grow with a long queue, so that a burst does not use up the places of a lane.
+    return std::max(window_.size() / 2, queue_.bytes() / (limits::link_queue_frames / 16));
+}
+
 bool Link::send_at_once(QueuedFrame& frame, BootTime now) {
     return is_free_for(frame.lane, frame.size, now) && send(frame.message, now);
 }

@@ -80,6 +80,10 @@ public:
     // False when others wait, the window is full, or the link is not open.
     [[nodiscard]] bool is_free_for(Lane lane, std::size_t size, BootTime now);
 
+    // The size of a bundle that has to wait. Its first frame arrives only with its last, which
+    // would take seconds on a slow link.
+    [[nodiscard]] std::size_t waiting_bundle_bytes() const;
+
     // Hands one frame over at once; false when the link is not free, or the socket has no room.
     [[nodiscard]] bool send_at_once(QueuedFrame& frame, BootTime now);
 

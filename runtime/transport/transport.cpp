@@ -200,7 +200,9 @@ void Transport::put_bundle(Link& link) {
         put(link, message);
         return;
     }
-    for (QueuedFrame& message : link.bundle.take_by_lane()) put(link, message);
+    for (QueuedFrame& message : link.bundle.take_by_lane(link.waiting_bundle_bytes())) {
+        put(link, message);
+    }
 }
 
 SendVerdict Transport::put(Link& link, QueuedFrame& frame) {

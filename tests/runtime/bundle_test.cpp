@@ -1,9 +1,11 @@
 #include "runtime/transport/bundle.hpp"
 
+#include "base/protocol.hpp"
 #include "tests/runtime/station.hpp"
 
 #include <catch2/catch.hpp>
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -52,6 +54,23 @@ TEST_CASE("bundled frames keep their order among large ones", "[io][bundle]") {
     REQUIRE(until({&ann, &bob}, [&] { return bob.frames.size() == sent.size(); }));
     for (std::size_t i = 0; i < sent.size(); ++i) REQUIRE(bob.frames[i].text() == sent[i]);
     CHECK(ann.transport->numbers().frames_sent - sent_before == sent.size());
+}
+
+TEST_CASE("a burst that exceeds the window arrives frame by frame", "[io][bundle]") {
+    Station ann(1);
+    Station bob(2);
+    REQUIRE(linked(ann, bob));
+    ann.transport->set_level(level_16);
+    const auto before = ann.transport->numbers().frames_sent;
+    bob.frames.clear();
+    for (char letter = 'a'; letter < 'i'; ++letter) {
+        ann.send(bob, Kind::routed_bulk, std::string(2'100, letter));
+    }
+    ann.transport->flush();
+    // As one bundle, no frame would be complete before the whole burst has left.
+    CHECK(ann.transport->numbers().frames_sent > before);
+    REQUIRE(until({&ann, &bob}, [&] { return bob.frames.size() == 8; }));
+    CHECK(std::ranges::is_sorted(bob.frames, {}, [](const auto& each) { return each.text(); }));
 }
 
 TEST_CASE("small frames wait in a bundle", "[io][bundle]") {
