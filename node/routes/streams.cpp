@@ -42,11 +42,9 @@ void SendStream::push_front(ByteView header, ByteView body) {
 }
 
 bool SendStream::is_waiting(ByteView header, ByteView body) {
-    std::erase_if(long_frames_,
-                  [&](const auto& each) { return each.first + each.second <= sent_; });
     return std::ranges::any_of(long_frames_, [&](const auto& each) {
         const auto [offset, size] = each;
-        if (offset < confirmed_ || size != header.size() + body.size()) return false;
+        if (size != header.size() + body.size()) return false;
         const ByteView frame = view(offset, size);
         return frame[1] == header[1] && equal(frame.subspan(header.size()), body);
     });
@@ -88,7 +86,12 @@ bool SendStream::on_confirmation(const Confirmation& confirmation, BootTime now)
     }
     timeouts_ = 0;
     ask_at_ = awaited_ > confirmed_ ? std::optional(now + patience()) : std::nullopt;
-    if (bytes() <= buffer_.size() / 2) buffer_ = copy_of(view(confirmed_, bytes()));
+    std::erase_if(long_frames_,
+                  [&](const auto& each) { return each.first + each.second <= confirmed_; });
+    // I4 needs all of a long frame until its end has arrived.
+    const std::uint64_t kept =
+        long_frames_.empty() ? confirmed_ : std::min(confirmed_, long_frames_.front().first);
+    if (end_ - kept <= buffer_.size() / 2) buffer_ = copy_of(view(kept, end_ - kept));
     return has_moved;
 }
 

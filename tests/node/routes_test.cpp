@@ -1,4 +1,6 @@
 // Routers that talk over a fake network: detours, the map, and what a forwarder cannot do.
+#include "base/protocol.hpp"
+#include "node/links/envelope.hpp"
 #include "node/routes/route_frames.hpp"
 #include "node/routes/seals.hpp"
 #include "node/routes/streams.hpp"
@@ -330,6 +332,24 @@ TEST_CASE("bulk data crosses a slow path about once, and votes pass it", "[route
     CHECK(world.router_bytes - before < 3 * 600'000 * 13 / 10);
     CHECK(std::ranges::count(world.received[{0, 3}], Kind::backlog, &RouteWorld::Message::kind) >
           9);
+}
+
+TEST_CASE("a stream takes a long frame again only when all of it has arrived", "[routes]") {
+    const std::size_t size = GENERATE(5'000U, 100'000U);  // within the window, and beyond it
+    const auto header = header_bytes({protocol, Kind::blob_piece, LinkId{1}, 0});
+    const Bytes body(size, 7);
+    routes::SendStream stream;
+    stream.push(header, body, true);
+    const std::size_t whole = stream.bytes();
+    for (std::size_t received = 0; received < whole; received += 1000) {
+        stream.on_confirmation({{}, 0, received, 0}, {});
+        while (stream.next({})) continue;
+        stream.push(header, body, true);
+        REQUIRE(stream.bytes() == whole - received);
+    }
+    stream.on_confirmation({{}, 0, whole, 0}, {});
+    stream.push(header, body, true);
+    CHECK(stream.bytes() == whole);
 }
 
 TEST_CASE("a refusal counts at a distance only if a hop saw it and no path is left", "[routes]") {
