@@ -12,6 +12,8 @@ constexpr std::size_t hinted_blobs_max = 4096;
 constexpr std::size_t hints_per_blob = 8;
 constexpr std::uint32_t blob_rests_before_sweep = 5;
 constexpr Duration blob_piece_within = std::chrono::seconds{2};
+// A full link delays its notices too, and a second source may send the piece over the same link.
+constexpr Duration blob_backlog_believed_for = std::chrono::seconds{6};
 constexpr Duration blob_awaited_for = std::chrono::seconds{2};
 constexpr Duration blob_rest_min = std::chrono::milliseconds{20};
 constexpr Duration awaited_blob_rest_max = std::chrono::seconds{1};
@@ -194,7 +196,7 @@ void BlobDownloads::on_backlog(const NodeId& from, BootTime now) {
         if (download.stage != Stage::requested || download.source != from) continue;
         if (now >= download.requested + limits::backlog_awaited) continue;
         timers_.erase({download.due, ref});
-        download.due = std::max(download.due, now + blob_piece_within);
+        download.due = std::max(download.due, now + blob_backlog_believed_for);
         timers_.emplace(download.due, ref);
     }
 }

@@ -12,6 +12,17 @@ constexpr Duration blob_keep_period = std::chrono::milliseconds{500};
 constexpr Duration blob_keeper_patience = std::chrono::seconds{3};
 constexpr std::size_t blob_keepers_spare = 2;  // tried in place of those that fail
 constexpr unsigned blob_stores_per_write = 3;
+constexpr Duration blob_keepers_equally_near = std::chrono::milliseconds{10};
+
+// The write waits for its keepers, and a slow link shows in the round trip.
+std::vector<NodeId> nearest_first(std::span<const NodeId> nodes, const gossip::Gossip& gossip) {
+    std::vector<NodeId> sorted(nodes.begin(), nodes.end());
+    const Duration unknown = gossip.farthest();
+    std::ranges::stable_sort(sorted, {}, [&](const NodeId& node) {
+        return gossip.round_trip_to(node).value_or(unknown) / blob_keepers_equally_near;
+    });
+    return sorted;
+}
 
 }  // namespace
 
@@ -84,7 +95,7 @@ void BlobWrites::copy(const BlobRef& ref, Copying& copying, const Turn& turn) {
             copying.repeat_at = now;
         }
     };
-    if (needs_more()) ask(turn.neighbours);
+    if (needs_more()) ask(nearest_first(turn.neighbours, gossip_));
     if (needs_more()) ask(gossip_.ids_after(std::nullopt, limits::members));
     if (now < copying.repeat_at) return;
     copying.repeat_at = now + blob_keep_period;

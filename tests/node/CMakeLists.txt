@@ -50,6 +50,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   joining_test.cpp
   key_turns_test.cpp
   large_values_test.cpp
+  slow_values_test.cpp
   nested_fields_test.cpp
   scan_test.cpp
   limits_test.cpp

@@ -1,0 +1,45 @@
+// Large values in a mesh that has a slow link.
+#include "node/links/envelope.hpp"
+#include "node/links/messages.hpp"
+#include "tests/node/large_value_mesh.hpp"
+
+#include <catch2/catch.hpp>
+
+namespace starling::node::large_values_test {
+namespace {
+
+TEST_CASE("a write of a large value does not wait for a distant neighbour", "[large]") {
+    const std::size_t distant = GENERATE(1U, 2U);
+    LargeMesh mesh(3);
+    mesh.delays = [&](std::size_t from, std::size_t to, Kind kind) -> Duration {
+        if (from != distant && to != distant) return {};
+        return kind == Kind::blob_piece ? 1500ms : 40ms;
+    };
+    mesh.run(10s);
+    must(mesh.write(0, WriteStep::set("doc", large('x'))));
+    CHECK(mesh.pieces(3 - distant) == 3);
+    CHECK(mesh.pieces(distant) == 0);
+}
+
+TEST_CASE("a piece is not requested again while late notices of a backlog arrive", "[large]") {
+    LargeMesh mesh(2);
+    std::size_t requests = 0;
+    mesh.drops = [&](std::size_t, std::size_t, Kind kind) {
+        requests += kind == Kind::blob_wanted ? 1U : 0U;
+        return kind == Kind::blob_piece;
+    };
+    mesh.call(0, WriteAsk{{WriteStep::set("doc", large('x'))}});
+    REQUIRE(mesh.run_until([&] { return requests == 1; }));
+    Bytes notice = copy_of(header_bytes({protocol, Kind::backlog, mesh.link_between(0, 1), 0}));
+    append(notice, encoded(BacklogNotice{}));
+    for (int i = 0; i < 4; ++i) {
+        REQUIRE(mesh.inject(1, 0, notice) == FrameVerdict::handled);
+        mesh.run(4s);
+    }
+    CHECK(requests == 1);
+    mesh.drops = {};
+    CHECK(mesh.run_until([&] { return mesh.pieces(1) == 3; }));
+}
+
+}  // namespace
+}  // namespace starling::node::large_values_test
