@@ -9,7 +9,6 @@ from typing import Any
 
 import checks
 import faults
-import graphs
 from history import (
     ACTED_KEY,
     NODES,
@@ -162,10 +161,10 @@ class Checkers(unittest.TestCase):
 
     def test_a_graph_cuts_each_missing_link_at_both_ends(self) -> None:
         self.assertEqual(
-            graphs.packet_rules("line", 1), ["ip saddr 10.77.0.4 drop", "ip saddr 10.77.0.5 drop"]
+            faults.graph_rules("line", 1), ["ip saddr 10.77.0.4 drop", "ip saddr 10.77.0.5 drop"]
         )
-        for name, links in graphs.GRAPHS.items():
-            rules = sum(len(graphs.packet_rules(name, node)) for node in NODES)
+        for name, links in faults.GRAPHS.items():
+            rules = sum(len(faults.graph_rules(name, node)) for node in NODES)
             self.assertEqual(rules, 2 * (10 - len(links)), name)
 
 

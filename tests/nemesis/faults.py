@@ -24,6 +24,11 @@ KINDS = {
     "killall": "all nodes are killed, and restarted",
     "stop": "one or two nodes are paused",
 }
+# The pairs that keep their link with --graph. The first and the last node never do.
+GRAPHS = {
+    "line": set(itertools.pairwise(NODES)),
+    "sites": {(0, 1), (0, 2), (1, 2), (2, 3), (3, 4)},  # n2 and n3 are the gateways
+}
 
 
 @dataclass(frozen=True)
@@ -57,6 +62,12 @@ def schedule(seed: int, duration: float, longest: float, kinds: Sequence[str]) -
         )
         duration -= calm + lasts
     return faults
+
+
+def graph_rules(graph: str, node: int) -> list[str]:
+    """The nftables rules for the node's incoming packets."""
+    cut = (each for each in NODES if (min(node, each), max(node, each)) not in GRAPHS[graph])
+    return [f"ip saddr {address(each)} drop" for each in cut if each != node]
 
 
 def packet_rules(fault: Fault) -> dict[int, list[str]]:

@@ -129,7 +129,7 @@ def parse_options() -> argparse.Namespace:
     add("--duration", type=float, default=55, help="seconds with faults (%(default)s)")
     add("--longest", type=float, default=12, help="seconds that a fault may last (%(default)s)")
     add("--faults", nargs="+", choices=faults.KINDS, default=list(faults.KINDS), metavar="KIND")
-    add("--graph", choices=graphs.GRAPHS, help="the links that remain before the first fault")
+    add("--graph", choices=faults.GRAPHS, help="the links that remain before the first fault")
     add("--lifecycle", action="store_true", help="replace, remove and recover instead of faults")
     add("--upgrade-to", type=Path, metavar="PROGRAM", help="upgrade to it instead of faults")
     add("--stall", type=float, metavar="SECONDS", help="hang each disk so long instead of faults")
