@@ -44,8 +44,10 @@ void SendWindow::resize(Duration took, Duration least_round_trip) {
     // One quick round, such as that of a lone heartbeat, does not prove that the delay is gone.
     const Duration lasting = std::clamp(delay, ambient_ * 3 / 4, ambient_);
     ambient_ = size_ == bytes_min ? std::min(delay, ambient_max) : lasting;  // I2
+    // The delay of a full link varies, and its chance falls must not pass for distance.
+    const bool is_steady = std::chrono::abs(delay - least_delay_) < allowed_delay;
     least_delay_ = size_ == bytes_min ? delay : std::min(least_delay_, delay);
-    const bool is_distance = least_delay_ > ambient_max && delay - least_delay_ < allowed_delay;
+    const bool is_distance = least_delay_ > ambient_max && is_steady;
     if (is_distance || (delay - ambient_ < allowed / 2 && ambient_ < allowed / 2)) {
         size_ = std::min(2 * size_, bytes_max);
         return;

@@ -163,6 +163,15 @@ TEST_CASE("the window grows again on a link that has become long", "[io][window]
     CHECK(static_cast<std::int64_t>(link.sent - sent) / ((link.now - began) / 1s) > 500'000);
 }
 
+TEST_CASE("a long delay that varies does not pass for distance", "[io][window]") {
+    FullLink link;
+    link.run(1, 8'000, 1ms, 3s);
+    for (const Duration queue : {2500ms, 2000ms, 1500ms, 1000ms}) {
+        link.run(1, 8'000, 1ms, queue);
+        CHECK(link.window.size() <= 2 * SendWindow::bytes_min);
+    }
+}
+
 TEST_CASE("the window stays small on a slow link with a long queue", "[io][window]") {
     FullLink link;
     for (int round = 0; round < 60; ++round) {
