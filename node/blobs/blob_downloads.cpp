@@ -14,6 +14,8 @@ constexpr std::uint32_t blob_rests_before_sweep = 5;
 constexpr Duration blob_piece_within = std::chrono::seconds{2};
 // A full link delays its notices too, and a second source may send the piece over the same link.
 constexpr Duration blob_backlog_believed_for = std::chrono::seconds{6};
+// At 64 kbit/s, a piece that shares its link with other work takes more than a minute.
+constexpr Duration blob_backlog_awaited = 3 * limits::backlog_awaited;
 constexpr Duration blob_awaited_for = std::chrono::seconds{2};
 constexpr Duration blob_rest_min = std::chrono::milliseconds{20};
 constexpr Duration awaited_blob_rest_max = std::chrono::seconds{1};
@@ -194,7 +196,7 @@ void BlobDownloads::on_piece(const NodeId& from, const BlobPiece& piece, const T
 void BlobDownloads::on_backlog(const NodeId& from, BootTime now) {
     for (auto& [ref, download] : downloads_) {
         if (download.stage != Stage::requested || download.source != from) continue;
-        if (now >= download.requested + limits::backlog_awaited) continue;
+        if (now >= download.requested + blob_backlog_awaited) continue;
         timers_.erase({download.due, ref});
         download.due = std::max(download.due, now + blob_backlog_believed_for);
         timers_.emplace(download.due, ref);

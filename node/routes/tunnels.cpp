@@ -9,6 +9,7 @@ namespace starling::node::routes {
 namespace {
 
 constexpr Duration backlog_period = std::chrono::milliseconds{400};
+constexpr Duration held_backlog_period = std::chrono::seconds{1};
 constexpr unsigned queue_full = 2;  // as reason of send_dropped
 constexpr std::array<std::uint8_t, 1> no_fields{0x90};
 
@@ -136,6 +137,11 @@ void Tunnels::on_tick(Moment now, Effects& out) {
 void Tunnels::pump(const NodeId& peer, Outflow& outflow, Moment now, Effects& out) {
     if (!outflow.is_greeted || outflow.way.path.empty()) return;
     const bool was_stalled = outflow.is_stalled();
+    // Votes can hold up the bulk data at a forwarder for many seconds, while notices still pass.
+    if (outflow.backlog_since && now.boot_time - *outflow.backlog_since >= held_backlog_period) {
+        outflow.backlog_since = now.boot_time;
+        push(outflow, Kind::backlog, no_fields, now.boot_time);
+    }
     for (std::uint8_t number = 0; number < lane_count; ++number) {
         const auto lane = static_cast<Lane>(number);
         SendStream& stream = outflow.lanes.at(number);

@@ -2,8 +2,11 @@
 #include "node/links/envelope.hpp"
 #include "node/links/messages.hpp"
 #include "tests/node/large_value_mesh.hpp"
+#include "tests/node/route_world.hpp"
 
 #include <catch2/catch.hpp>
+
+#include <algorithm>
 
 namespace starling::node::large_values_test {
 namespace {
@@ -32,13 +35,31 @@ TEST_CASE("a piece is not requested again while late notices of a backlog arrive
     REQUIRE(mesh.run_until([&] { return requests == 1; }));
     Bytes notice = copy_of(header_bytes({protocol, Kind::backlog, mesh.link_between(0, 1), 0}));
     append(notice, encoded(BacklogNotice{}));
-    for (int i = 0; i < 4; ++i) {
+    for (int i = 0; i < 20; ++i) {
         REQUIRE(mesh.inject(1, 0, notice) == FrameVerdict::handled);
         mesh.run(4s);
     }
     CHECK(requests == 1);
     mesh.drops = {};
     CHECK(mesh.run_until([&] { return mesh.pieces(1) == 3; }));
+}
+
+TEST_CASE("a routed link tells of its backlog while only its bulk data is held up", "[routes]") {
+    RouteWorld world(3);
+    world.byte_rate = 16'000;
+    world.run(5s);
+    world.connect_only([](std::size_t lower, std::size_t higher) { return higher == lower + 1; });
+    world.run(15s);
+    world.send(0, 2, Kind::batches, Bytes(200'000));
+    world.run(3s);
+    world.on_wire = [](RouteWorld::Wire& wire) {
+        return read_header(wire.frame)->kind != Kind::routed_bulk;
+    };
+    world.run(1s);
+    world.received.clear();
+    world.run(4s);
+    CHECK(std::ranges::count(world.received[{0, 2}], Kind::backlog, &RouteWorld::Message::kind) >
+          1);
 }
 
 }  // namespace
