@@ -8,8 +8,8 @@
 //   I1  Frames arrive in order, once and without gaps, whatever happens to segments.
 //   I2  Unconfirmed bytes are limited by a window, which shrinks when they begin to queue.
 //   I3  A frame that nobody awaits, such as a heartbeat, causes no packet in the other direction.
-//   I4  A long frame is in a lane only once until it is confirmed, because its sender's timer may be
-//       faster than the path.
+//   I4  A long frame is in a lane only once until it is confirmed, because its sender's timer may
+//       be faster than the path.
 //
 // Not thread safe.
 #pragma once

@@ -89,7 +89,7 @@ TEST_CASE("a third node names both ends of a broken link", "[node][doctor]") {
     CHECK(troubles(mesh.diagnosis()).empty());
 }
 
-TEST_CASE("a late response over a link that works blames no firewall", "[node][doctor]") {
+TEST_CASE("a late response over a live link blames no firewall", "[node][doctor]") {
     Examination exam = healthy_pair();
     exam.peers.push_back({.id = "ef", .name = "eve", .address = "eve:7847", .is_alive = true});
     ProbedPeer& peer = exam.peers.back();
