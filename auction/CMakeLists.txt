@@ -5,12 +5,14 @@ target_sources(starling_auction PRIVATE
   announcer/announcer_ends.cpp
   announcer/announcer_ledger.cpp
   announcer/announcer_lines.cpp
+  announcer/announcer_returns.cpp
   announcer/announcer_rounds.cpp
   announcer/announcer_seats.cpp
   announcer/announcer_steps.cpp
   announcer/backlog.cpp
   announcer/concluded_tasks.cpp
   announcer/custodian_requests.cpp
+  announcer/kept_runs.cpp
   announcer/proposer.cpp
   announcer/replies.cpp
   announcer/round.cpp
@@ -37,6 +39,7 @@ target_sources(starling_auction PRIVATE
   custodian/custodian_check.cpp
   custodian/custodian_contents.cpp
   custodian/custodian_copies.cpp
+  custodian/custodian_notices.cpp
   custodian/custodian_retention.cpp
   custodian/custodian_steps.cpp
   custodian/custodian_upkeep.cpp

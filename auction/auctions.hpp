@@ -100,7 +100,10 @@ public:
     // the same turn, with the same number and memory.
     void recover(const Seats& seats, SalvagedTasks salvaged, Moment now, Effects& out);
 
-    // For the pieces of salvaged results (Need::salvage).
+    // This node's response to a listing.
+    [[nodiscard]] QueryAnswer page_of(const Query& query, BootTime now) const;
+
+    // For the pieces of salvaged results (Need::salvage), and for news of slow links.
     [[nodiscard]] LongResults& long_results() { return long_results_; }
 
     // The electorate in which this node last copied the tasks with a key.
@@ -132,6 +135,9 @@ public:
         announcer_.set_room(tasks);
         custodian_.keep_in_memory(std::max<std::size_t>(8, tasks / 250));
     }
+
+    // The mesh has reached that level.
+    void use_level_16() { participant_.use_level_16(); }
 
     void set_tenants(TenantOf tenant_of) { announcer_.set_tenants(std::move(tenant_of)); }
 
@@ -215,7 +221,6 @@ private:
     void use_collected(Moment now, Effects& out);
     void use_log_reads(Moment now, Effects& out);
     bool compare_suspended(const Duty& duty, Progress& answer, BootTime now, Effects& out);
-    [[nodiscard]] QueryAnswer page_of(const Query& query, BootTime now) const;
     [[nodiscard]] QueryAnswer answer_of(const Query& query, BootTime now) const;
 
     Timing near_;          // as set up

@@ -212,6 +212,7 @@ std::optional<MemberView> Gossip::member(const NodeId& id) const {
     view.id = id;
     view.state = state(id);
     view.claim = record->claim();
+    view.has_refused = record->cause() == Cause::refused;
     view.certificate = record->shared_certificate();
     view.addresses = record->shared_addresses();
     if (!opinions_.empty()) view.accusers = opinions_.accusers(id);
@@ -228,6 +229,11 @@ MemberState Gossip::state(const NodeId& id) const {
     const MemberState state = members_.state(id);
     const bool suspect = state == MemberState::alive && id != self_ && detector_.is_suspect(id);
     return suspect ? MemberState::suspect : state;
+}
+
+Boot Gossip::boot_of(const NodeId& id) const {
+    const auto record = members_.find(id);
+    return record && record->claim() ? record->claim()->boot : Boot{};
 }
 
 std::size_t Gossip::alive_count() const {
@@ -358,7 +364,12 @@ std::optional<BootTime> Gossip::replicated_until(BootTime now) const {
 }
 
 Duration Gossip::farthest() const {
-    return std::max(heartbeats_.farthest(), distances_.longest());
+    return std::max({heartbeats_.farthest(), distances_.longest(), paths_.farthest});
+}
+
+std::optional<Duration> Gossip::round_trip_to(const NodeId& id) const {
+    const MappedPath* path = paths_.find(id);
+    return path != nullptr ? path->round_trip : heartbeats_.round_trip_to(id);
 }
 
 Departure Gossip::departure(BootTime now) const {

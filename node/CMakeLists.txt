@@ -54,6 +54,7 @@ target_sources(starling_node PRIVATE
   core/core_levels.cpp
   core/core_metrics.cpp
   core/core_removals.cpp
+  core/core_routes.cpp
   core/core_tick.cpp
   core/decision_requests.cpp
   core/folded_values.cpp
@@ -99,6 +100,7 @@ target_sources(starling_node PRIVATE
   links/removal_notices.cpp
   links/rival_notices.cpp
   links/rollback_marks.cpp
+  links/send_window.cpp
   policy/conflict_rules.cpp
   policy/conflicts.cpp
   policy/dropped_rules.cpp
@@ -113,6 +115,14 @@ target_sources(starling_node PRIVATE
   policy/storage_rules.cpp
   policy/vector_rule.cpp
   policy/voter_rules.cpp
+  routes/hop_map.cpp
+  routes/hops.cpp
+  routes/pathfinder.cpp
+  routes/router.cpp
+  routes/seals.cpp
+  routes/search.cpp
+  routes/streams.cpp
+  routes/tunnels.cpp
   services/agreement/agreement_answers.cpp
   services/agreement/agreement_service.cpp
   services/agreement/lease_holds.cpp
@@ -232,6 +242,7 @@ target_sources(starling_node PRIVATE
   services/members/findings.cpp
   services/members/member_service.cpp
   services/members/name_findings.cpp
+  services/members/path_findings.cpp
   services/members/removal_service.cpp
   services/members/storage_service.cpp
   services/members/task_findings.cpp

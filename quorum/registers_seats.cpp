@@ -152,6 +152,15 @@ void Registers::take_seat(const Handover& handed, Effects& out) {
     desk_.learn(handed.round);
 }
 
+// Each interface fills in its own default, so the node knows a default only by its value.
+Duration Registers::time_allowed(Duration timeout) const {
+    constexpr int round_trips = 10;
+    const bool is_default =
+        timeout == std::chrono::seconds{4} || timeout == std::chrono::seconds{5};
+    if (is_default) timeout = std::max(timeout, round_trips * farthest_);
+    return std::clamp(timeout, Duration{}, limits::operation_lifetime);
+}
+
 void Registers::on_reachable(std::span<const NodeId> alive) {
     std::vector<NodeId> away;
     std::ranges::copy_if(voter_nodes(), std::back_inserter(away), [&](const NodeId& node) {

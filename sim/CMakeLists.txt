@@ -14,6 +14,7 @@ target_sources(starling_sim PRIVATE
   clients/claim_load.cpp
   clients/ask_load.cpp
   clients/conflict_load.cpp
+  clients/trip_load.cpp
   clients/update_load.cpp
   clients/bank_load.cpp
   clients/bid_load.cpp
@@ -30,7 +31,9 @@ target_sources(starling_sim PRIVATE
   plan/fault_reader.cpp
   checks/head_check.cpp
   checks/history.cpp
+  checks/history_paths.cpp
   world/host.cpp
+  world/host_routes.cpp
   world/host_stall.cpp
   world/host_threads.cpp
   world/identities.cpp
@@ -47,7 +50,9 @@ target_sources(starling_sim PRIVATE
   world/machine.cpp
   world/memo_verifier.cpp
   network/network.cpp
+  network/graph.cpp
   network/links.cpp
+  network/queues.cpp
   network/strays.cpp
   world/newcomers.cpp
   world/voter_policy.cpp
@@ -130,6 +135,7 @@ target_sources(starling_sim PRIVATE
   plan/deadlines.cpp
   plan/swarm_events.cpp
   plan/swarm_fleet.cpp
+  plan/swarm_graphs.cpp
   plan/swarm_lasting.cpp
   plan/periods.cpp
   clients/progress_load.cpp

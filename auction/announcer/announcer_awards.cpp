@@ -1,5 +1,6 @@
 // The runner and the winner of a round: award, lease, result.
 #include "auction/announcer/announcer.hpp"
+#include "auction/announcer/kept_runs.hpp"
 #include "auction/task/retry.hpp"
 #include "auction/task/suspects.hpp"
 #include "base/assert.hpp"
@@ -24,6 +25,10 @@ std::uint32_t last_run_at(const Attempts& attempts, const NodeId& node) {
     return run;
 }
 
+BootTime lease_end(const Work& work, const Timing& timing, BootTime now) {
+    return now + std::max(timing.lease_judged(), work.record.spec.keep_worker);
+}
+
 }  // namespace
 
 void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
@@ -35,13 +40,18 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
     work.permille = 0;
     work.note.clear();
     work.is_stuck = false;
+    work.is_plain = true;
     work.handler_waits.clear();
     end_earlier_attempts(work, now);
     const Attempts earlier = counted_attempts(work);
     Attempt& attempt = attempt_of(work.attempts, work.epoch(), bid.node);
+    if (bid.standing != Standing::able) attempt.run = last_run_at(work.attempts, bid.node);
+    if (const Attempt* before = bid.continues ? find_attempt(earlier, *bid.continues) : nullptr) {
+        attempt.run = before->run;
+        attempt.worker = before->worker;
+    }
     inherit(attempt, earlier);
     attempt.started_ms = wall_ms(now.wall);
-    if (bid.standing != Standing::able) attempt.run = last_run_at(work.attempts, bid.node);
     ++shared_.counters.awarded;
     if (bid.standing == Standing::able) shared_.digests.reserve(bid.node, work.record.spec.skill);
     if (!std::exchange(work.awarded_before, true) && work.acknowledged) {
@@ -51,15 +61,19 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
     }
     out.trace(Event::task_awarded, work.record.id.prefix(), work.epoch().round, bid.node.prefix(),
               bid.cost);
+    // A successor can wait only for a run that the replicas know of.
+    if (awaits_kept_winner(work)) confirm_epoch(work, now.boot_time, out);
     send_award(work, now.boot_time, out);
+    work.lease_until = lease_end(work, shared_.timing, now.boot_time);
     work.act_at = now.boot_time + shared_.timing.agree_within / 2;
     arm(work);
 }
 
 void Announcer::send_award(const Work& work, BootTime now, Effects& out) const {
     const Duration alone_for = time_alone(work.attempts, work.epoch());
+    const Boot boot = work.winner->continues ? Boot{} : work.winner->boot;
     out.send(work.winner->node,
-             AcceptProposal{work.record, work.epoch(), work.winner->boot, shared_.timing.lease,
+             AcceptProposal{work.record, work.epoch(), boot, shared_.timing.lease,
                             work.winner->task, left_until(work.deadline, now),
                             runs_in(work.attempts) + 1, work.winner->chosen, work.head, alone_for});
 }
@@ -91,8 +105,11 @@ Verdict Announcer::on_agree(const NodeId& from, const Agree& message, Moment now
 void Announcer::run(Work& work, Moment now, Effects& out) {
     enter(work, Stage::running, now.boot_time);
     note_run(work.attempts, work.epoch(), work.winner->node);
-    work.runners_up.clear();
-    work.lease_until = now.boot_time + shared_.timing.lease_judged();
+    for (const Bid& bid : std::exchange(work.runners_up, {})) {
+        if (!bid.continues) continue;
+        out.send(bid.node, Renewed{work.record.id, *bid.continues, RenewVerdict::over});  // I12
+    }
+    work.lease_until = lease_end(work, shared_.timing, now.boot_time);
     // The winner stops itself at the limit; this is for one that does not.
     work.run_until = now.boot_time + work.record.spec.run_limit + shared_.timing.lease;
     if (time_alone(work.attempts, work.epoch()) > Duration{0}) work.run_until += suspect_patience;
@@ -112,7 +129,7 @@ void Announcer::run(Work& work, Moment now, Effects& out) {
 // I11
 void Announcer::confirm_epoch(Work& work, BootTime now, Effects& out) {
     work.confirm_at.reset();
-    if (work.stage != Stage::running) {
+    if (work.stage == Stage::open || work.stage == Stage::collecting) {
         work.confirm_at = now + shared_.timing.duty;
         // Workers decline an outdated epoch. Other tasks ask rarely, because thousands may wait.
         const auto turn = (now - work.acknowledged.value_or(now)) / shared_.timing.duty;
@@ -129,10 +146,11 @@ void Announcer::end_earlier_attempts(Work& work, Moment now) const {
     for (Attempt& attempt : work.attempts) {
         if (attempt.end != AttemptEnd::running || attempt.epoch >= work.epoch()) continue;
         if (work.outcome && work.outcome->origin == attempt.epoch) continue;
-        const bool has_crashed =
-            attempt.node == attempt.epoch.granter &&
-            shared_.members.is_gone(attempt.node, attempt.epoch.boot, now.boot_time);
+        const Members& members = shared_.members;
+        const bool has_crashed = attempt.node == attempt.epoch.granter &&
+                                 members.has_crashed(attempt.node, attempt.epoch.boot);
         attempt.end = has_crashed ? AttemptEnd::crashed : AttemptEnd::superseded;
+        if (members.is_silent(attempt.node)) attempt.end = AttemptEnd::lease_lost;
         attempt.ended_ms = wall_ms(now.wall);
     }
 }
@@ -155,12 +173,14 @@ std::optional<Verdict> Announcer::on_renew(const NodeId& from, const Renew& mess
         work->permille = message.permille;
         work->note = message.note;
         work->is_stuck = message.is_stuck;
+        work->is_plain = message.is_plain;
         work->handler_waits = message.waits;
-        work->lease_until = now.boot_time + shared_.timing.lease_judged();
+        work->lease_until = lease_end(*work, shared_.timing, now.boot_time);
         work->act_at = std::min(work->lease_until, work->run_until);
         arm(*work);
     } else if (message.epoch != work->epoch()) {
-        const bool over = is_over(*work, from, message.epoch);
+        const bool returns = message.is_plain && on_return(*work, from, message.epoch, now, out);
+        const bool over = !returns && is_over(*work, from, message.epoch);
         verdict = over ? RenewVerdict::over : RenewVerdict::stale;
     }
     out.send(from, Renewed{message.task, message.epoch, verdict});
@@ -170,7 +190,18 @@ std::optional<Verdict> Announcer::on_renew(const NodeId& from, const Renew& mess
 // No agreement in time, or the bid was taken back: once more, then the next.
 void Announcer::next_award(Work& work, Moment now, Effects& out) {
     const bool there = shared_.members.is_alive(work.winner->node);
-    if (work.repetitions++ == 0 && there && now.boot_time >= work.act_at) {
+    if (awaits_kept_winner(work)) {
+        const auto end = end_of_wait(work, work.winner->node, shared_.members, now.boot_time);
+        if (!end && now.boot_time < work.lease_until) {
+            ++work.repetitions;
+            if (there) send_award(work, now.boot_time, out);
+            work.act_at = now.boot_time + shared_.timing.renew_every();
+            return arm(work);
+        }
+        if (work.winner->continues)
+            return lose(work, end.value_or(AttemptEnd::lease_lost), now, out);
+        work.runners_up.clear();  // their bids are old by now
+    } else if (work.repetitions++ == 0 && there && now.boot_time >= work.act_at) {
         STARLING_PROBE(award_sent_again);
         send_award(work, now.boot_time, out);
         work.act_at = now.boot_time + shared_.timing.agree_within / 2;
@@ -321,6 +352,15 @@ std::optional<Verdict> Announcer::on_inform(const NodeId& from, const Inform& me
         out.trace(Event::task_reported, work->record.id.prefix(), work->epoch().round, 0);
         work->winner.reset();
         store(*work, outcome, now, out);
+        return Verdict::done;
+    }
+    // The worker repeats its result under the epoch with which it gets the task back.
+    const bool has_rival = work->winner || (work->returned && work->returned->node == from);
+    const bool is_awaited =
+        awaits_kept_winner(*work) && work->winner->node == from && work->winner->continues;
+    if (is_awaited ||
+        (has_rival && message.is_plain && on_return(*work, from, message.epoch, now, out))) {
+        answer(InformVerdict::stored);
         return Verdict::done;
     }
     // Late, but nobody else was awarded it yet: not run again.

@@ -34,6 +34,10 @@
 #include <utility>
 #include <vector>
 
+namespace starling {
+struct TaskInfo;
+}
+
 namespace starling::node {
 
 struct FrameHeader;  // node/links/envelope.hpp
@@ -79,6 +83,13 @@ public:
     // `from` is who the transport authenticated.
     FrameVerdict on_frame(const NodeId& from, ByteView frame, Moment now, Effects& out);
     void on_link(const LinkEvent& event, Moment now, Effects& out);
+
+    // The driver offers each frame for another node once its gate lets it pass. True: the link is
+    // routed, so the node has taken the frame, and needs a turn. False: the transport sends it.
+    [[nodiscard]] bool route(const NodeId& to, Kind kind, ByteView body, Moment now);
+    // The frames that have arrived over routed links. After each on_frame(), the driver passes them
+    // to on_frame() in order, so that it sees them like any others.
+    [[nodiscard]] std::vector<RoutedFrame> take_routed();
 
     // A call of a local program (node/calls/): answered through Effects::answer, once, or as a
     // stream.
@@ -136,6 +147,11 @@ public:
     // The concurrent values of a key that have a deadline, including expired ones, each with that
     // deadline. No call returns this; the simulator checks watches with it.
     [[nodiscard]] ValueDeadlines sibling_deadlines(const std::string& key) const;
+
+    // The tasks that these nodes know, merged as in a listing. The simulator looks at them this
+    // way, because a listing would add traffic. Each node comes with the time on its clock.
+    [[nodiscard]] static std::vector<TaskInfo> tasks_of(
+        std::span<const std::pair<const NodeCore*, BootTime>> nodes);
 
     // The time by which this node dates events and decides what has expired.
     [[nodiscard]] WallTime mesh_time(Moment now) const;

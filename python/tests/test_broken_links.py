@@ -11,9 +11,7 @@ from starling.testing import Simulation, simulate
 
 
 @simulate(seeds=0, faults=(), nodes=5)
-async def test_rounds_of_bids_wait_for_an_unreachable_worker_only_three_times(
-    sim: Simulation,
-) -> None:
+async def test_the_best_bid_wins_from_behind_a_broken_link(sim: Simulation) -> None:
     async with contextlib.AsyncExitStack() as stack:
         for node, cost in (2, 5), (3, 6), (5, 1):
             robot = starling.connect(f"robot-{node}", node=sim.address(node))
@@ -24,16 +22,13 @@ async def test_rounds_of_bids_wait_for_an_unreachable_worker_only_three_times(
         await asyncio.sleep(2)
         sim.cut(1, 5)
         await asyncio.sleep(12)
-        slow = 0
         for _ in range(10):
             began = time.monotonic()
-            assert await desk.offer("carry", "box") == 2
-            slow += time.monotonic() - began > 0.5
+            assert await desk.offer("carry", "box") == 5
+            assert time.monotonic() - began < 0.5
             await asyncio.sleep(3)
-        assert slow <= 3
         sim.heal()
         await asyncio.sleep(15)
-        await desk.offer("carry", "box")
         assert await desk.offer("carry", "box") == 5
 
 
@@ -57,6 +52,19 @@ async def test_idle_workers_behind_a_broken_link_do_not_slow_a_queue(sim: Simula
         began = time.monotonic()
         await asyncio.gather(*(desk.offer("carry", box) for box in range(20)))
         assert time.monotonic() - began < 1.5
+
+
+@simulate(seeds=0, faults=(), nodes=5, graph="line")
+async def test_members_have_their_paths_in_a_line(sim: Simulation) -> None:
+    ids = []
+    for node in range(1, 6):
+        async with starling.connect(node=sim.address(node)) as mesh:
+            ids.append((await mesh.status()).id)
+    async with starling.connect("desk") as desk:
+        await asyncio.sleep(20)
+        line = sorted(await desk.members(), key=lambda member: ids.index(member.id))
+        assert [member.via for member in line] == [[], [], ids[1:2], ids[1:3], ids[1:4]]
+        assert line[2].hops.keys() == {ids[1], ids[3]}
 
 
 @simulate(seeds=0, faults=(), nodes=3, policy={"skills": {"carry": {"max_running": 2}}})

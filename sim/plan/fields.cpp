@@ -96,6 +96,7 @@ constexpr std::int64_t bandwidth_max = 1LL << 40U;
 constexpr std::int64_t amount_time_max = Duration{365 * 24h}.count();
 
 constexpr auto net = &Plan::network;
+constexpr auto graph_model = &Plan::graph;
 constexpr auto disk = &Plan::disk;
 constexpr auto process = &Plan::process;
 constexpr auto load = &Plan::load;
@@ -129,6 +130,14 @@ constexpr auto fields = std::to_array<PlanField>({
     share<net, &NetworkModel::loss>({"network", "loss"}),
     loss_until_field(),
     number<net, &NetworkModel::guests>({"network", "relayed"}, 0, 128),
+    number<graph_model, &GraphModel::shape>({"graph", "shape"}, 0, graph_shape_names.size() - 1),
+    time<graph_model, &GraphModel::from>({"graph", "from"}, 0s, plan_duration_max),
+    time<graph_model, &GraphModel::until>({"graph", "until"}, 0s, plan_duration_max),
+    number<graph_model, &GraphModel::columns>({"graph", "columns"}, 0, graph_nodes_max),
+    number<graph_model, &GraphModel::gateways>({"graph", "gateways"}, 1, graph_nodes_max),
+    share<graph_model, &GraphModel::range>({"graph", "range"}),
+    share<graph_model, &GraphModel::speed>({"graph", "speed"}),
+    number<graph_model, &GraphModel::degree>({"graph", "degree"}, 1, graph_nodes_max),
     number<disk, &DiskModel::journal>({"disk", "journal"}, 0, 1),
     time<disk, &DiskModel::sync_min>({"disk", "sync_min"}, 0s, delay_max),
     time<disk, &DiskModel::sync_mean>({"disk", "sync_mean"}, 0s, delay_max),
@@ -188,6 +197,8 @@ constexpr auto fields = std::to_array<PlanField>({
     rate<load, &Load::limited>({"load", "limited"}),
     rate<load, &Load::progress>({"load", "progress"}),
     time<load, &Load::progress_within>({"load", "progress_within"}, 0s, 1h),
+    rate<load, &Load::trips>({"load", "trips"}),
+    time<load, &Load::keep_worker>({"load", "keep_worker"}, 0s, 1h),
     share<load, workers, &Workers::fail>({"workers", "fail"}),
     share<load, workers, &Workers::silent>({"workers", "silent"}),
     share<load, workers, &Workers::late>({"workers", "late"}),

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 #include <vector>
 
 namespace starling::sim {
@@ -179,6 +180,31 @@ std::optional<PlanFlaw> flaw_of_guests(const Plan& plan) {
                     "actions or changes of address"};
 }
 
+// The clients of `records` and `mail` account for all mail in the mesh.
+std::optional<PlanFlaw> flaw_of_progress(const Plan& plan) {
+    if (plan.load.progress == 0 || plan.load.records + plan.load.mail == 0) return std::nullopt;
+    const auto field = std::ranges::find(plan_fields(), "progress", &PlanField::name);
+    return PlanFlaw{PlanPart::field, static_cast<std::size_t>(field - plan_fields().begin()),
+                    "progress cannot be combined with records or mail: set them to 0/s"};
+}
+
+std::optional<PlanFlaw> flaw_of_graph(const Plan& plan) {
+    const GraphModel& graph = plan.graph;
+    if (graph.shape == GraphShape::full) return std::nullopt;
+    const auto flawed = [](std::string_view name, std::string what) {
+        const auto field = std::ranges::find(plan_fields(), name, &PlanField::name);
+        return PlanFlaw{PlanPart::field, static_cast<std::size_t>(field - plan_fields().begin()),
+                        std::move(what)};
+    };
+    if (plan.nodes > graph_nodes_max) {
+        return flawed("shape", "a graph has at most " + std::to_string(graph_nodes_max) +
+                                   " nodes, but the scenario has " + std::to_string(plan.nodes));
+    }
+    if (graph.from < graph.until) return std::nullopt;
+    return flawed("shape", "the graph ends at until=" + time_text(graph.until) +
+                               ", which is not after from=" + time_text(graph.from));
+}
+
 }  // namespace
 
 std::optional<PlanFlaw> flaw_of(const Plan& plan) {
@@ -186,8 +212,10 @@ std::optional<PlanFlaw> flaw_of(const Plan& plan) {
     for (std::size_t index = 0; index < plan.faults.size(); ++index) {
         if (auto flaw = FaultJudge(plan, index).flaw()) return flaw;
     }
+    if (auto flaw = flaw_of_graph(plan)) return flaw;
     if (auto flaw = flaw_of_guests(plan)) return flaw;
     if (auto flaw = flaw_of_ephemeral(plan)) return flaw;
+    if (auto flaw = flaw_of_progress(plan)) return flaw;
     return flaw_of_moves(plan);
 }
 
@@ -197,6 +225,16 @@ Result<void> check_plan(const Plan& plan) {
     const std::string where =
         flaw->part == PlanPart::field ? "" : "fault " + std::to_string(flaw->index + 1) + ": ";
     return failure(ErrorCode::invalid, "plan_invalid", where + flaw->what);
+}
+
+Result<void> check_for_own_clients(const Plan& plan) {
+    if (plan.graph.shape == GraphShape::full || plan.graph.from <= plan.healed_at) {
+        return check_plan(plan);
+    }
+    return failure(ErrorCode::invalid, "plan_invalid",
+                   "the graph begins at from=" + time_text(plan.graph.from) +
+                       ", but it must begin by healed_at=" + time_text(plan.healed_at),
+                   "begin it earlier, or raise healed_at and duration");
 }
 
 }  // namespace starling::sim

@@ -1,6 +1,5 @@
-// Large values, schedules, limited skills and updates in the plans of the swarm. Their clients are
-// sim/clients/large_load.hpp, sim/clients/schedule_load.hpp, sim/clients/gate_load.hpp and
-// sim/clients/update_load.hpp.
+// Large values, schedules, limited skills, updates and trips in the plans of the swarm. Their
+// clients are in sim/clients.
 //
 // Pure functions: thread safe.
 #pragma once

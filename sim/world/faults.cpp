@@ -35,6 +35,20 @@ Release release_of(const Fault& fault) {
     return fault.kind == FaultKind::upgrade ? Release::new_one : Release::old_one;
 }
 
+void strike_links(Network& network, const Fault& fault) {
+    if (fault.kind == FaultKind::cut || fault.kind == FaultKind::clog)
+        return network.cut(fault.number, fault.left, fault.right, fault.direction);
+    if (fault.kind == FaultKind::narrow) return network.narrow(fault);
+    network.hamper(fault);
+}
+
+void repair_links(Network& network, const Fault& fault, Duration now) {
+    if (fault.kind == FaultKind::cut) return network.heal(fault.number, now);
+    if (fault.kind == FaultKind::clog) return network.unclog(fault.number, now);
+    if (fault.kind == FaultKind::narrow) return network.widen(fault, now);
+    network.relieve(fault, now);
+}
+
 }  // namespace
 
 std::uint32_t World::inject(Fault fault) {
@@ -51,6 +65,26 @@ void World::lift(std::uint32_t number) {
     const Fault& fault = plan_.faults.at(number - 1);
     if (fault.kind == FaultKind::stall_disk) hosts_.at(fault.host)->stall_disk(now_);
     carry_out(fault, Phase::ends);
+}
+
+void World::follow_graph() {
+    const GraphModel& model = plan_.graph;
+    bool has_changed = true;
+    if (now_ >= model.until) {
+        graph_.reset();
+    } else if (graph_) {
+        has_changed = now_ <= radios_stop_at_ && graph_->step();
+    } else {
+        graph_.emplace(model, plan_.nodes, plan_.seed);
+    }
+    const Graph* graph = graph_ ? &*graph_ : nullptr;
+    if (has_changed) {
+        network_.set_graph(graph, now_);
+        for (Check* check : checks_) check->on_graph(graph, now_);
+    }
+    if (graph == nullptr) return;
+    timetable_.push(model.moves() ? std::min(now_ + radio_step, model.until) : model.until,
+                    {Happening::graph, 0, 0});
 }
 
 void World::recover_from_kept_disk(std::uint32_t host) {
@@ -105,20 +139,19 @@ bool World::strike(const Fault& fault) {
         case FaultKind::upgrade:
         case FaultKind::roll_back:
             return strike_process(fault);
-        case FaultKind::cut:
-        case FaultKind::clog:
-            network_.cut(fault.number, fault.left, fault.right, fault.direction);
-            return true;
         case FaultKind::break_links:
             network_.break_connections(fault.host, now_);
             return true;
+        case FaultKind::cut:
+        case FaultKind::clog:
+        case FaultKind::narrow:
         case FaultKind::delay:
         case FaultKind::lose:
         case FaultKind::duplicate:
         case FaultKind::reorder:
         case FaultKind::replay:
         case FaultKind::flip:
-            network_.hamper(fault);
+            strike_links(network_, fault);
             return true;
         case FaultKind::stall_disk:
             hosts_.at(fault.host)->stall_disk(end_of(fault));
@@ -218,18 +251,15 @@ bool World::repair(const Fault& fault) {
         case FaultKind::roll_back:
             return repair_process(fault);
         case FaultKind::cut:
-            network_.heal(fault.number, now_);
-            return true;
         case FaultKind::clog:
-            network_.unclog(fault.number, now_);
-            return true;
+        case FaultKind::narrow:
         case FaultKind::delay:
         case FaultKind::lose:
         case FaultKind::duplicate:
         case FaultKind::reorder:
         case FaultKind::replay:
         case FaultKind::flip:
-            network_.relieve(fault, now_);
+            repair_links(network_, fault, now_);
             return true;
         case FaultKind::remove:
         case FaultKind::leave_forever:

@@ -62,6 +62,9 @@ public:
 
     void engage(Workload& workload) { workloads_.push_back(&workload); }
 
+    // From this time on, the radios of a graph stay where they are.
+    void stop_radios_at(Duration time) { radios_stop_at_ = time; }
+
     void choose_release(std::uint32_t host, ReleaseChoice choice) {
         hosts_.at(host)->choose_release(std::move(choice), plan_.upgrade_from);
     }
@@ -152,6 +155,7 @@ private:
     [[nodiscard]] Duration end_of(const Fault& fault) const;
 
     // faults.cpp
+    void follow_graph();
     void carry_out(const Fault& fault, Phase phase);
     bool begin(const Fault& fault);
     bool end(const Fault& fault);
@@ -187,6 +191,7 @@ private:
     VoterPolicy voter_policy_;
     Electorates electorates_;
     Releases releases_;
+    std::optional<Graph> graph_;  // while it is in force
     Network network_;
     StateCheck states_{plan_.nodes};
     std::optional<Machine> machine_;
@@ -213,6 +218,7 @@ private:
     FaultCounts faults_;
     Duration now_{};
     bool begun_ = false;
+    Duration radios_stop_at_ = Duration::max();
 };
 
 }  // namespace starling::sim

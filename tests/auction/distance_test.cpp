@@ -27,7 +27,8 @@ TEST_CASE("waits for answers are stretched to the distance, and not without limi
     const Timing far = near.stretched(300ms);
     CHECK(far.agree_within == 1200ms);
     CHECK(far.answer_within == 2400ms);
-    CHECK(near.stretched(1h).answer_within < 4s);
+    CHECK(near.stretched(400ms).answer_within < 4s);  // the default timeout, which grows from there
+    CHECK(near.stretched(1h).answer_within < limits::operation_lifetime);
 }
 
 TEST_CASE("where answers are known to take long, no award is repeated before it can be agreed to",
@@ -42,6 +43,23 @@ TEST_CASE("where answers are known to take long, no award is repeated before it 
     REQUIRE(world.outcome(task));
     CHECK(world.executions(task) == 1);
     CHECK(world.sent[Kind::accept_proposal] == 1);
+}
+
+TEST_CASE("a silent member delays the news of a finished task by only three round trips",
+          "[auction][distance]") {
+    FarMembers far;
+    World& world = far.world;
+    const TaskId task = world.offer(ann, quote());
+    world.run(5s);
+    REQUIRE(world.outcome(task));
+    world.finished.clear();
+    world.step(eve, [](Auctions& core, Moment, Effects&) { core.on_round_trip(1s); });
+    // The coordinator's response would end the wait at once.
+    world.set_filter([](std::size_t from, std::size_t, Kind kind) {
+        return from != ann || kind != Kind::query_answer;
+    });
+    world.wait(eve, task);
+    CHECK(world.run_until([&] { return !world.finished.empty(); }, 3100ms));
 }
 
 TEST_CASE("a bid that comes too late for its round is taken while the task has no worker",

@@ -33,6 +33,7 @@ struct WorldOptions {
     Duration detect = 300ms;      // from a crash to everybody's verdict
     Timing timing = {};
     std::size_t voters = 0;  // 0: as many as a mesh of this size has
+    bool has_level_16 = true;
 };
 
 class Disk : public RecordSource {
@@ -120,7 +121,7 @@ public:
     void isolate(std::size_t node);
     // These nodes from all others; both sides take the other one for dead at once.
     void split(const std::set<std::size_t>& island);
-    void heal();
+    void heal(const std::set<std::size_t>& except = {});  // these nodes stay cut off
     // Everybody is told that the node is gone, whatever it does.
     void declare_gone(std::size_t node, Leaving leaving = Leaving::dead);
     void declare_alive(std::size_t node);

@@ -159,6 +159,14 @@ class Checkers(unittest.TestCase):
             is_process_fault = each.kind in ("kill", "killall", "stop")
             self.assertTrue(each.struck if is_process_fault else faults.packet_rules(each), each)
 
+    def test_a_graph_cuts_each_missing_link_at_both_ends(self) -> None:
+        self.assertEqual(
+            faults.graph_rules("line", 1), ["ip saddr 10.77.0.4 drop", "ip saddr 10.77.0.5 drop"]
+        )
+        for name, links in faults.GRAPHS.items():
+            rules = sum(len(faults.graph_rules(name, node)) for node in NODES)
+            self.assertEqual(rules, 2 * (10 - len(links)), name)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -50,6 +50,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   joining_test.cpp
   key_turns_test.cpp
   large_values_test.cpp
+  slow_values_test.cpp
   nested_fields_test.cpp
   scan_test.cpp
   limits_test.cpp
@@ -58,6 +59,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   mail_calls_test.cpp
   mail_test.cpp
   marks_test.cpp
+  outages_test.cpp
   position_test.cpp
   questions_test.cpp
   reach_test.cpp
@@ -97,6 +99,8 @@ starling_test(node_test PROGRAM node_test SOURCES
   mesh_time_test.cpp
   wrong_clocks_test.cpp)
 
+starling_test(node_routes PROGRAM node_test SOURCES
+  long_link_test.cpp route_world.cpp routed_mesh_test.cpp routes_test.cpp)
 starling_test(node_transactions PROGRAM node_test
   SOURCES task_output_test.cpp task_tree_output_test.cpp transactions_test.cpp)
 starling_test(node_allocation PROGRAM node_test SOURCES allocation_test.cpp)

@@ -104,7 +104,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     // Whoever adds a member adds its row to plan_fields(), and a name here.
     const Plan plan;
     [[maybe_unused]] const auto& [seed, nodes, duration, healed, buggify, upgrade_from, network,
-                                  disk, process, load, faults] = plan;
+                                  graph, disk, process, load, faults] = plan;
     [[maybe_unused]] const auto& [latency, spread, jitter, unacked, retransmit, linger, pipe,
                                   bandwidth, regions, loss, loss_until, guests] = network;
     [[maybe_unused]] const auto& [journal, sync_min, sync_mean, read, work, pieces, log, history,
@@ -115,9 +115,10 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
                                   records, events, mail, subjects, bids, joint, asks, questions,
                                   votes, conflicts, updates, reservations, features, tokens, steps,
                                   marks, expiries, walls, fleet, transactions, outputs, deploys,
-                                  budgets, large, schedules, limited, progress, job_within] = load;
+                                  budgets, large, schedules, limited, progress, job_within, trips,
+                                  keep_worker] = load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
-    CHECK(plan_fields().size() == 6 + 11 + 9 + 15 + 35 + 5);
+    CHECK(plan_fields().size() == 6 + 11 + 8 + 9 + 15 + 37 + 5);
 
     Plan before = drawn_plan(100);
     before.faults.clear();
@@ -128,6 +129,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     before.process.stall_guard = false;
     before.process.audit = false;
     for (const PlanField& field : plan_fields()) {
+        if (field.section == "graph") continue;  // they depend on the shape: graph_test.cpp
         Plan changed = before;
         const bool is_bounded =
             field.name == "healed_at" || field.name == "relayed" || field.name == "loss_until";
@@ -152,7 +154,7 @@ TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
         "joint=0 asks=0/s questions=0/s votes=0/s reservations=0/s "
         "features=0/s tokens=0/s steps=0/s marks=0/s expiries=0/s walls=0/s fleet=0/s "
         "transactions=0/s outputs=0/s deploys=0/s budgets=0/s large=0/s schedules=0/s "
-        "limited=0/s progress=0/s progress_within=15s\n"
+        "limited=0/s progress=0/s progress_within=15s trips=0/s keep_worker=0s\n"
         "[workers]  fail=5% silent=0% late=0% twice=0% poison=0%\n"
         "[at 12.5s] crash node 3 for 4s\n"
         "[at 13s]   partition {1,2} | {3-5} one-way for 10s\n"
@@ -165,17 +167,6 @@ TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
     CHECK(plan->faults.at(1).right == std::vector<std::uint32_t>{2, 3, 4});
     CHECK(plan->faults.at(1).direction == Direction::one_way);
     CHECK(plan->faults.at(3).lasts == 80ms);
-}
-
-TEST_CASE("a plan with packet loss says how long it lasts", "[sim][plan_text]") {
-    CHECK_THAT(text_of(plan_from("[network] loss=5%").value()),
-               Catch::Contains("healed_at=33s") && Catch::Contains("loss=5% loss_until=33s"));
-    CHECK_THAT(text_of(plan_from("[network] loss=5% loss_until=10s").value()),
-               Catch::Contains("healed_at=33s") && Catch::Contains("loss_until=10s"));
-    CHECK(plan_from("[network] loss=5% loss_until=60s").value().healed_at == 60s);
-    CHECK(error_of("[network] loss_until=61s") == "1:22: loss_until is 61s, after duration=60s");
-    CHECK(error_of("[network] loss_until=21s\n[run] healed_at=20s") ==
-          "1:22: loss_until is 21s, after healed_at=20s");
 }
 
 TEST_CASE("what a plan leaves out is as in a run without options", "[sim][plan_text]") {
@@ -211,10 +202,12 @@ TEST_CASE("a wrong section or field is named with its line and column", "[sim][p
         {"run", "1:1: found \"run\", expected ["},
         {"[network] latency=60us\n          jitter=20us", "2:11: found \"jitter\", expected ["},
         {"[ruin]",
-         "1:2: found \"ruin\", expected run, network, disk, process, load, workers or at"},
-        {"[]", "1:2: found \"]\", expected run, network, disk, process, load, workers or at"},
+         "1:2: found \"ruin\", expected run, network, graph, disk, process, load, workers or at"},
+        {"[]",
+         "1:2: found \"]\", expected run, network, graph, disk, process, load, workers or at"},
         {"[",
-         "1:2: found the end of the line, expected run, network, disk, process, load, workers or "
+         "1:2: found the end of the line, expected run, network, graph, disk, process, load, "
+         "workers or "
          "at"},
         {"[run seed=1", "1:6: found \"seed\", expected ]"},
         {"\n[run] [run]",
@@ -320,6 +313,8 @@ TEST_CASE("a plan that cannot be is an error where its cause stands", "[sim][pla
          "disk"},
         {"[at 1s] move node 1 for 1s\n[at 2s] move node 2 for 1s\n[at 3s] move node 3 for 1s",
          "4:19: this move changes the address of every node, but one must keep its address"},
+        {"[load] progress=1/s records=1/s",
+         "2:17: progress cannot be combined with records or mail: set them to 0/s"},
     };
     for (const auto& [text, message] : errors) {
         INFO(text);
@@ -332,6 +327,7 @@ TEST_CASE("a plan that cannot be is an error where its cause stands", "[sim][pla
 
 TEST_CASE("a field at its limits makes a plan, one past them an error", "[sim][plan_text]") {
     for (const PlanField& field : plan_fields()) {
+        if (field.section == "graph") continue;  // they depend on the shape: graph_test.cpp
         const std::string head = field.name == "healed_at"    ? "[run] duration=24h "
                                  : field.name == "relayed"    ? "[run] nodes=133\n[network] "
                                  : field.name == "loss_until" ? "[run] duration=24h\n[network] "

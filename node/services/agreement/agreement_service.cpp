@@ -228,8 +228,7 @@ void AgreementService::on_tick(const Turn& turn) {
 
 quorum::Caller AgreementService::caller(CallId call, const std::string& name, Duration timeout,
                                         const Turn& turn) {
-    const BootTime deadline =
-        turn.now.boot_time + std::clamp(timeout, Duration{0}, limits::operation_lifetime);
+    const BootTime deadline = turn.now.boot_time + quorum_.registers().time_allowed(timeout);
     asked_[call] = {name, turn.now.boot_time, std::nullopt, deadline, std::nullopt, {}};
     return {call, name, deadline};
 }
@@ -256,6 +255,11 @@ void AgreementService::answer(const quorum::CallEnded& ended, const Asked& asked
                                                     quorum_.registers())});
         return;
     }
+    // A service asks for a short lease only to learn whether it is free.
+    const auto fault = ended.question == Question::acquire_lease && !calls_.is_open(ended.call)
+                           ? holds_.fault_in_grant(asked.name, ended, turn.now.boot_time)
+                           : std::nullopt;
+    if (fault) return turn.out.answer(ended.call, Failed{*fault});
     switch (ended.question) {
         case Question::read:
         case Question::cas:

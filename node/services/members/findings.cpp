@@ -37,7 +37,7 @@ std::string quoted_or(const std::string& text, const std::string& otherwise) {
 }
 
 std::string peer_label(const ProbedPeer& peer) {
-    return quoted_or(peer.name, peer.id.substr(0, 8));
+    return member_label(peer.id, peer.name);
 }
 
 std::string own_address_of(const Status& status) {
@@ -126,8 +126,8 @@ Finding broken_link_finding(const std::string& label, const ProbedPeer& peer) {
     return finding_about(peer.id, Severity::warning, "link_broken",
                          "the link between " + label + " and " + peer_label(peer) +
                              " is broken, although other nodes reach both",
-                         "repair the route or the firewall between them; nodes do not forward "
-                         "requests, so work that needs both of them waits");
+                         "repair the route or the firewall between them; no detour works yet, "
+                         "so work that needs both of them waits");
 }
 
 // Both ends have responded, so neither is down. A link that both report is named once.
@@ -137,7 +137,7 @@ void add_links_between_peers(const Examination& exam, Findings& found) {
         for (const ProbedPeer& other : exam.peers) {
             if (one.id >= other.id || !one.vitals || !other.vitals) continue;
             if (!one.unheard_by.contains(other.id) && !other.unheard_by.contains(one.id)) continue;
-            if (found.size() < findings_max)
+            if (found.size() < findings_max && !exam.paths.has_path_between(one.id, other.id))
                 found.push_back(broken_link_finding(peer_label(one), other));
         }
     }
@@ -188,6 +188,10 @@ Findings check_reachability(const Examination& exam) {
     for (const ProbedPeer& peer : exam.peers) {
         if (peer.vitals || peer.has_other_protocol) continue;
         if (peer.had_stalled_disk) continue;  // check_disks() names it
+        if (peer.has_forwarders || (peer.is_heard && (peer.is_dialled || peer.is_routed))) {
+            found.push_back(unresponsive_finding(peer.id, peer_label(peer), peer.is_heard));
+            continue;
+        }
         const bool others_hear_it = std::ranges::any_of(exam.peers, [&](const ProbedPeer& other) {
             return other.vitals && !peer.unheard_by.contains(other.id);
         });
@@ -199,11 +203,19 @@ Findings check_reachability(const Examination& exam) {
         if (peer.is_unresolved && !peer.is_dialled) found.back().advice = advice_for_names;
     }
     add_links_between_peers(exam, found);
+    for (Finding& finding : path_findings(exam.paths)) found.push_back(std::move(finding));
     std::string passed = "connections work in both directions between " + respondents_text(exam);
     if (std::ranges::none_of(exam.peers, [](const auto& peer) { return peer.vitals.has_value(); }))
         passed = "there is no other member to check";
     if (exam.unprobed > 0) passed += "; " + std::to_string(exam.unprobed) + " were not probed";
-    return or_passed(std::move(found), passed);
+    found = or_passed(std::move(found), passed);
+    if (exam.is_too_large_for_map) {
+        found.push_back(finding_about({}, Severity::ok, "ok",
+                                      "the mesh is too large for a map of its links, so a path "
+                                      "has at most one forwarder",
+                                      {}));
+    }
+    return found;
 }
 
 Findings check_quorum(const Examination& exam) {
@@ -443,6 +455,10 @@ Findings check_certificate(const Examination& exam, const ApiCertificateAsk& ser
 }
 
 }  // namespace
+
+std::string member_label(const std::string& id, const std::string& name) {
+    return quoted_or(name, id.substr(0, 8));
+}
 
 // The peer read its clock at some moment of the round trip.
 std::int64_t clock_lead_ms(std::uint64_t peer_wall_ms, WallTime now, Duration round_trip) {

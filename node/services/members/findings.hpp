@@ -12,6 +12,7 @@
 #include "node/calls/api_certificate.hpp"
 #include "node/calls/cluster_options.hpp"
 #include "node/kit/pools.hpp"
+#include "node/services/members/path_findings.hpp"
 #include <starling/diagnosis.hpp>
 #include <starling/member.hpp>
 #include <starling/status.hpp>
@@ -39,7 +40,7 @@ struct ProbedPeer {
     std::string id;
     std::string name;
     std::string address;      // where this node dials it
-    bool is_dialled = false;  // this node's connection to it is up
+    bool is_dialled = false;  // this node's direct connection to it is up
     bool is_heard = false;    // its frames arrive here
     bool has_other_protocol = false;
     std::optional<Vitals> vitals{};  // nothing: it did not respond
@@ -48,6 +49,8 @@ struct ProbedPeer {
     bool had_stalled_disk = false;       // when it was last heard
     bool is_alive = false;               // according to the failure detector
     bool is_unresolved = false;          // a name among its addresses
+    bool is_routed = false;              // this node's link to it, with or without a path
+    bool has_forwarders = false;         // a path through other members leads there
     std::set<std::string> unheard_by{};  // the ids of other peers
 };
 
@@ -70,7 +73,13 @@ struct Examination {
     std::uint64_t diverged_tasks = 0;
     std::vector<StrandedGroup> stranded{};
     std::vector<Finding> others{};  // complete ones, which other services have made
+
+    KnownPaths paths{};
+    bool is_too_large_for_map = false;
 };
+
+// The name of a member as a finding shows it, or else the start of its id.
+[[nodiscard]] std::string member_label(const std::string& id, const std::string& name);
 
 // The least difference between the clocks that fits a response which arrived at `now` (I2).
 [[nodiscard]] std::int64_t clock_lead_ms(std::uint64_t peer_wall_ms, WallTime now,
