@@ -4,6 +4,7 @@ import type { Skill } from "./client/offers.js";
 import { CONNECT_OPTIONS, type ConnectOptions, Session } from "./client/session.js";
 import { sourcesOfCaller } from "./deploys/build.js";
 import { Invalid } from "./errors.js";
+import { performance } from "./host.js";
 import { Mesh } from "./mesh.js";
 import { checkFunction, checkOptions, type Duration, milliseconds } from "./options.js";
 import type { Task } from "./task.js";

@@ -6,16 +6,12 @@ import {
   NodeUnreachable, NotFound, Overloaded, TimedOut, Unknown,
 } from "./generated/errors.js";
 import type { Error as ErrorDocument } from "./generated/routes.js";
+import { shareClass, TextDecoder } from "./host.js";
 import { checkOptions, type Duration, milliseconds } from "./options.js";
 import { StarlingError } from "./starling_error.js";
 
 export * from "./generated/errors.js";
 export { StarlingError };
-
-// A minifier renames classes, but the `name` and `code` of an error come from its class.
-for (const [name, Kind] of Object.entries(generated)) {
-  if (typeof Kind === "function") Object.defineProperty(Kind, "name", { value: name });
-}
 
 /** Throw this in a handler to run it again later. That uses none of its attempts. */
 export class Retry extends Error {
@@ -52,6 +48,12 @@ export class Decline extends Error {
     super(reason, options);
     this.final = options.final === true;
   }
+}
+
+// The `name` and `code` of an error come from its class.
+const classes = { ...generated, StarlingError, Retry, Reject, Decline };
+for (const [name, Kind] of Object.entries(classes)) {
+  if (typeof Kind === "function") shareClass(name, Kind);
 }
 
 /** Whether the error is meant for the task, so that a step does not retry it. */

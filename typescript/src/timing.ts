@@ -2,6 +2,7 @@
 
 import { setMaxListeners } from "node:events";
 import { uptime } from "node:os";
+import { clearTimeout, performance, setImmediate, setTimeout } from "./host.js";
 
 export const LAST_PAUSE = 250;
 const TIMER_MAX = 2 ** 31 - 1; // Node.js fires a longer timer at once
@@ -40,7 +41,11 @@ export function after(ms: number, action: () => void, keepsAlive = true): () => 
 
 /** Calls the function when the signal is aborted. Returns a function that stops listening. */
 export function onAbort(signal: AbortSignal | undefined, action: () => void): () => void {
-  if (signal) setMaxListeners(0, signal); // any number of calls may share it
+  try {
+    if (signal) setMaxListeners(0, signal); // any number of calls may share it
+  } catch {
+    // The signal is that of jsdom or a polyfill, which has no such limit.
+  }
   if (signal?.aborted) action();
   else signal?.addEventListener("abort", action, { once: true });
   return () => signal?.removeEventListener("abort", action);

@@ -164,6 +164,14 @@ export function asStored(value: unknown): unknown {
   return decode(encode(value));
 }
 
+/** A deep copy of a stored value. Under Jest, structuredClone() would make it in another realm. */
+export function copyOf<T>(value: T): T {
+  if (Array.isArray(value)) return value.map(copyOf) as T;
+  if (isUint8Array(value)) return new Uint8Array(value) as T;
+  if (!isPlain(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, x]) => [key, copyOf(x)])) as T;
+}
+
 /** It also accepts the objects of another realm, as under Jest. */
 export function isPlain(value: unknown): value is Fields {
   if (typeof value !== "object" || value === null) return false;

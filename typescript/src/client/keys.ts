@@ -3,13 +3,14 @@
 import { isDeepStrictEqual } from "node:util";
 import { Conflict, Invalid, KeyMissing } from "../errors.js";
 import type * as api from "../generated/routes.js";
+import { performance } from "../host.js";
 import {
   type Abortable, checkFunction, checkOptions, type Duration, type Fields, fieldsOf, type Returns,
   validated,
 } from "../options.js";
 import { scopes } from "../scope.js";
 import type { Sending } from "../transport/transport.js";
-import { asStored, encode, isPlain, pathOf, queryOf, rewritten } from "../values.js";
+import { asStored, copyOf, encode, isPlain, pathOf, queryOf, rewritten } from "../values.js";
 import { type Session, WRITE_OPTIONS, type WriteOptions } from "./session.js";
 
 const NEVER = ". and . == null"; // a condition that no value meets
@@ -340,7 +341,7 @@ class Draft {
 
   /** A copy of the value of one of the keys, with the changes so far. */
   get<T = unknown>(key: string): T | undefined {
-    const copy = structuredClone(this.#stepOf(key).value);
+    const copy = copyOf(this.#stepOf(key).value);
     this.#copies.push([key, copy]);
     return copy as T | undefined;
   }

@@ -4,6 +4,7 @@ import {
   ConnectionLost, DeadLettered, isPassing, NoQuorum, TaskCancelled, TimedOut, TooManyConnections,
 } from "../errors.js";
 import type { Routes, Task as TaskInfo } from "../generated/routes.js";
+import { performance } from "../host.js";
 import { type Abortable, type Duration, fieldsOf, type Returns, validated } from "../options.js";
 import { countIn, scopes } from "../scope.js";
 import { after, pause } from "../timing.js";

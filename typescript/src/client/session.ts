@@ -2,6 +2,7 @@
 
 import { Invalid, NodeTooOld } from "../errors.js";
 import type { Routes, Status, Written } from "../generated/routes.js";
+import { shared } from "../host.js";
 import { type Abortable, type Duration, type Fields, milliseconds } from "../options.js";
 import { causeHeader, scopes, traceOf } from "../scope.js";
 import type { Call } from "../steps/call.js";
@@ -35,7 +36,7 @@ export interface WriteOptions
 export const WRITE_OPTIONS = ["id", "reason", "copies", "timeout"];
 
 /** The steps whose functions run in this process. */
-export const runningSteps = new Set<Call>();
+export const runningSteps = shared("runningSteps", () => new Set<Call>());
 
 export class Session {
   readonly id = randomId();

@@ -7,6 +7,7 @@
 import { readFileSync } from "node:fs";
 import { Invalid } from "../errors.js";
 import type { Endpoint } from "../generated/routes.js";
+import { performance, TextDecoder } from "../host.js";
 
 export const SCHEME = "starling://";
 /** With this among its pins, a client also accepts what it would accept without pins. */

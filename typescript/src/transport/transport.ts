@@ -9,6 +9,7 @@ import {
   Overloaded, StarlingError, TimedOut, TooManyConnections,
 } from "../errors.js";
 import type { Endpoints } from "../generated/routes.js";
+import { performance } from "../host.js";
 import { scopes } from "../scope.js";
 import { backoffOf, LAST_PAUSE, onAbort, pause, Turns } from "../timing.js";
 import { encode } from "../values.js";

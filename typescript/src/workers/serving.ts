@@ -8,7 +8,7 @@ import {
 } from "../errors.js";
 import { type Schema, validated } from "../options.js";
 import { type Scope, scopes } from "../scope.js";
-import { Condition } from "../timing.js";
+import { after, Condition } from "../timing.js";
 
 const FAREWELL = 1000; // milliseconds that a stopping agent waits for a node that does not respond
 
@@ -131,9 +131,12 @@ export class Serving<E = never, J extends Pick<Job, "stop"> = Job> {
   async #sayFarewell(): Promise<void> {
     const [path, fields] = this.farewell ?? [];
     if (!path) return;
-    const sending = { safe: true, signal: AbortSignal.timeout(FAREWELL) };
+    const late = new AbortController();
+    const cancelTimer = after(FAREWELL, () => late.abort(), false);
+    const sending = { safe: true, signal: late.signal };
     // Without it, the node only takes the stop for a crash.
     await this.session.transport.call("POST", path, fields, sending).catch(() => undefined);
+    cancelTimer();
   }
 }
 

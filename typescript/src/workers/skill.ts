@@ -12,6 +12,7 @@ import {
   Retry, StarlingError, UpgradeNeeded,
 } from "../errors.js";
 import type * as api from "../generated/routes.js";
+import { performance } from "../host.js";
 import { type Duration, type Fields, fieldsOf, milliseconds, type Schema } from "../options.js";
 import { scopeOf, scopes } from "../scope.js";
 import { Attempt, type Report, type Worker } from "../steps/attempt.js";
