@@ -7,7 +7,7 @@ import {
 } from "./generated/errors.js";
 import type { Error as ErrorDocument } from "./generated/routes.js";
 import { shareClass, TextDecoder } from "./host.js";
-import { checkOptions, type Duration, milliseconds } from "./options.js";
+import { checkOptions, type Duration, limitOf, milliseconds } from "./options.js";
 import { StarlingError } from "./starling_error.js";
 
 export * from "./generated/errors.js";
@@ -18,11 +18,16 @@ export class Retry extends Error {
   override readonly name = "Retry";
   /** The delay in milliseconds. With 0, a task waits for its usual backoff. */
   readonly after: number;
+  /** A task without its own `retryFor` is dead-lettered once it has failed for this long. */
+  readonly retryFor?: number;
 
-  constructor(options: { after?: Duration; reason?: string } = {}) {
-    checkOptions("new Retry", options, ["after", "reason"]);
-    super(options.reason ?? "not now");
+  constructor(
+    options: ErrorOptions & { after?: Duration; reason?: string; retryFor?: Duration } = {},
+  ) {
+    checkOptions("new Retry", options, ["after", "reason", "retryFor", "cause"]);
+    super(options.reason ?? "not now", options);
     this.after = milliseconds("after", options.after ?? 0);
+    this.retryFor = limitOf("retryFor", options.retryFor);
   }
 }
 

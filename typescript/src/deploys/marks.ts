@@ -14,6 +14,8 @@ export interface Mark {
   /** The part of that data which messages quote. */
   asked?: Fields;
   repeatable?: boolean;
+  /** A digest of a step's function, or of any other call's data. Only `replay` compares it. */
+  code?: string;
 }
 
 /** A call that the handler is making. */
@@ -23,9 +25,20 @@ export interface Wanted {
   mark: Mark;
 }
 
+const digests = new Map<string, string>(); // by the texts of the program's functions
+
+export function markOfStep(run: unknown, repeatable?: boolean): Mark {
+  const text = String(run);
+  if (!digests.has(text)) digests.set(text, digestOf(text));
+  return { code: digests.get(text), repeatable };
+}
+
 export function markOf(wait: NewWait): Mark {
   const [parts, asked] = outlineOf(wait) ?? [];
-  if (!parts) return {};
+  if (!parts) {
+    const { types, subject, duration_ms, task } = wait;
+    return { code: digestOf(encode([types, subject, duration_ms, task?.skill, task?.payload])) };
+  }
   const fits = Buffer.byteLength(encode(asked)) <= ASKED_BYTES;
   return { work: digestOf(encode([wait.kind, ...parts])), asked: fits ? asked : undefined };
 }
