@@ -2,6 +2,7 @@
 
 import type { Skill } from "./client/offers.js";
 import { CONNECT_OPTIONS, type ConnectOptions, Session } from "./client/session.js";
+import { activeReplay, declared } from "./declarations.js";
 import { sourcesOfCaller } from "./deploys/build.js";
 import { Invalid } from "./errors.js";
 import { performance } from "./host.js";
@@ -46,6 +47,7 @@ export class Agent {
   readonly mesh: Mesh;
   readonly #session: Session;
   readonly #code: Pick<AgentOptions, "version" | "revision">;
+  readonly #where: Pick<AgentOptions, "node" | "url">;
   readonly #handlers: Handler[] = [];
   readonly #changed = new Condition();
   readonly #unready = new Set<Handler>();
@@ -59,6 +61,7 @@ export class Agent {
     checkOptions("new Agent", options, [...CONNECT_OPTIONS, "grace", "version", "revision"]);
     this.#session = new Session(name, options, milliseconds("grace", options.grace ?? "30s"));
     this.#code = { version: options.version, revision: options.revision };
+    this.#where = { node: options.node, url: options.url };
     this.mesh = new Mesh(this.#session);
   }
 
@@ -78,7 +81,7 @@ export class Agent {
     const [options, handler] = split<SkillOptions>("agent.skill", rest);
     const texts = [String(handler), ...sourcesOfCaller(declareSkill)];
     this.#add(new SkillWorker(this.#session, name, options, handler, texts, this.#code));
-    return { name };
+    return declared({ agent: this.name, name, options, handler, texts, code: this.#code });
   }
 
   /**
@@ -149,6 +152,8 @@ export class Agent {
     if (this.#hasStarted || this.#stopping) {
       throw new Invalid(`the agent ${this.name} starts only once`, { hint: "make a new Agent" });
     }
+    const replay = activeReplay();
+    if (replay) return replay.start(this.name, this.#where);
     await this.#session.meet().catch((error: unknown) => {
       if (!this.#stopping) throw error;
     });

@@ -253,7 +253,7 @@ export class Task {
     };
     return this.#wait(options, read, () => {
       const terms = termsOf("task.offer", skill, payload, options, ["name", "returns"]);
-      const { name = this.#automaticName(terms.skill, terms.payload) } = options;
+      const { name = this.automaticName(terms.skill, terms.payload) } = options;
       return { name, kind: "subtask", task: { ...terms, ...this.#signature() } };
     });
   }
@@ -384,15 +384,18 @@ export class Task {
     return { agent: this.#log.attempt.worker.agent, trace: traceOf(this.#log.scope) };
   }
 
-  /** Stored tasks depend on the form of the name, which is that of the Python client. */
-  #automaticName(skill: string, payload: unknown): string {
+  /**
+   * Stored tasks depend on the form of the name, which is that of the Python client.
+   *
+   * @internal
+   */
+  automaticName(skill: string, payload: unknown, what = `task.offer("${skill}")`): string {
     const { attempt, failures, scope: { step } } = this.#log;
     const digest = digestOf(encode(step ? [skill, payload, step.call.name] : [skill, payload]));
     const stem = `${Array.from(skill).slice(0, SKILL_IN_NAME).join("")}-${digest}`;
     if (attempt.choices.hasReadSaved && !step && this.#beforeSave.has(stem)) {
       // A run that resumes from the save could not tell whether this call is the earlier one.
-      const message = `task.offer("${skill}") equals a call from before the last save, ` +
-        "so it needs a name";
+      const message = `${what} equals a call from before the last save, so it needs a name`;
       const error = new Invalid(message, { hint: "pass { name: `page-${n}` }", field: "name" });
       failures.set(error, { names: [], isFinal: true });
       throw error;

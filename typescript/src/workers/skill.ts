@@ -297,7 +297,10 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     const behind = log.failures.behind(error);
     const escaped = [...new Set(behind.flatMap((each) => each.names))].slice(0, ESCAPED_MAX);
     const named = attempt.assignment.replay ? { escaped } : {};
-    if (error instanceof Retry) return failure(reason, { ...named, retry_after_ms: error.after });
+    if (error instanceof Retry) {
+      const later = { retry_after_ms: error.after, retry_for_ms: error.retryFor };
+      return failure(reason, { ...named, ...later });
+    }
     const retry = !(error instanceof Reject) && !behind.some((each) => each.isFinal);
     return failure(reason, { ...named, retry, traceback, step: escaped[0] });
   }
