@@ -63,7 +63,7 @@ with needs("pydantic-ai"):
     from pydantic_ai.models import ModelRequestParameters
     from pydantic_ai.models._streamed_before_failing import streamed_before_failing
     from pydantic_ai.toolsets import AbstractToolset, ToolsetTool
-    from pydantic_core import SchemaValidator, core_schema, to_json
+    from pydantic_core import SchemaValidator, core_schema, to_json, to_jsonable_python
 
     from .adapters import context_changes
     from .adapters.pydantic_ai_codec import Codec
@@ -83,9 +83,15 @@ def _identity(ctx: RunContext[Any], task: Task[Any]) -> str:
         for part in message.parts
         if part.part_kind != "system-prompt"
     ]
-    text = to_json([ctx.prompt, said], bytes_mode="base64", fallback=lambda x: type(x).__name__)
-    if task._log.has_exact_names:
-        text = to_json(with_sorted_sets([ctx.prompt, said], json.loads(text)))
+    given = [ctx.prompt, said]
+    how: dict[str, Any] = {"bytes_mode": "base64", "fallback": lambda x: type(x).__name__}
+    try:
+        text = to_json(given, **how)
+    except ValueError:  # pydantic has no JSON for half of a surrogate pair
+        text = json.dumps(with_sorted_sets(given, to_jsonable_python(given, **how))).encode()
+    else:
+        if task._log.has_exact_names:
+            text = to_json(with_sorted_sets(given, json.loads(text)))
     return hashlib.sha256(text).hexdigest()
 
 

@@ -12,6 +12,7 @@ from .client.generics import UNTYPED, R, T, TypeOf
 from .client.handler_types import D, DataFirst, NoData, Payload, Returned, Unsolved, V
 from .client.offers import SubtaskOptions
 from .client.skill_names import result_type_of, skill_of
+from .codec.values import well_formed
 from .deploys.asked import asked_question, warn_if_unmarked
 from .durations import Duration
 from .errors import Invalid
@@ -63,6 +64,7 @@ class Task(TaskBudgets, Generic[T]):
     _log: StepLog = field(repr=False)
     stopped: str = ""  # why it must stop: cancelled, lost, run_limit, leaving, closed or suspended
     _locks: dict[str, object] = field(default_factory=dict, repr=False)  # branches, by key
+    _halves: dict[object, str] = field(default_factory=dict, repr=False)  # of surrogate pairs
 
     @staticmethod
     def _of(assignment: Document, skill: str, log: StepLog) -> Task[Any]:
@@ -115,7 +117,7 @@ class Task(TaskBudgets, Generic[T]):
         Returns:
             False if this attempt's result is no longer needed.
         """
-        return await self._log.link.progress(note)
+        return await self._log.link.progress(well_formed(note))
 
     async def emit(self, data: Any) -> None:
         """Adds a chunk to the task's output, which Mesh.output reads. It does not wait for a disk.
@@ -155,9 +157,19 @@ class Task(TaskBudgets, Generic[T]):
         step = inside[1] if inside and inside[0] is log else None
         while step is not None and isinstance(step.outcome, dict):  # this code has outlived it
             step = step.inside
+        if type(data) is str and (self._halves or not data.isascii()):
+            data = self._whole(data, step or scope.get("part"))
         value = as_replayed("chunk", data)
         fields = {"data": value, **({"step": step.name} if step else scope)}
         await log.link.emit(fields, step, chunk_size(value))
+
+    def _whole(self, piece: str, source: object) -> str:
+        """A text that ends inside a character leaves that to the next text of its step or part."""
+        half = self._halves.pop(source, "")
+        text = half + piece
+        if "\ud800" <= text[-1:] <= "\udbff":
+            text, self._halves[source] = text[:-1], text[-1]
+        return well_formed(text) if half else text
 
     async def step(
         self,

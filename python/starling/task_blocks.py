@@ -21,6 +21,7 @@ from decimal import Decimal
 from itertools import dropwhile
 from typing import Any, Generic, NoReturn, Protocol, TypeAlias, TypeVar
 
+from .codec.values import well_formed
 from .deploys.asked import warn_if_unmarked
 from .durations import Duration, in_seconds
 from .errors import Invalid
@@ -55,7 +56,7 @@ class _Task(Protocol):
 class _Block:
     def __init__(self, task: _Task, name: str) -> None:
         self._task = task
-        self._given_name = name
+        self._given_name = well_formed(name)
         self._number = 0  # of the opening that it has reached
         self._request: tuple[str, Document] = "", {}
         self._oldest = math.inf  # the choice with which its first replayed call began
@@ -207,7 +208,7 @@ class LockBlock(_Block):
         if not isinstance(key, str):
             raise not_a_string("key of a lock", key)
         super().__init__(task, name)
-        self._key = key
+        self._key = well_formed(key)
         self._branch = branch
         self._within_ms = None if timeout is None else milliseconds("timeout", timeout)
         if timeout is not None and in_seconds(timeout) < 1:  # even a free lock takes a round trip

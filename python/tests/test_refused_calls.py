@@ -123,9 +123,9 @@ async def test_short_limits_and_those_of_other_branches_are_allowed(dev):
 async def test_a_run_whose_report_cannot_be_sent_fails_plainly_and_frees_its_slot(dev):
     async def handler(query, task):
         if query == "name":
-            await task.step("search \ud83c", lambda: None)
+            await task.step("search " * 99, lambda: None)
         if query == "choice":
-            task._log.note("failed", "\ud83c")
+            task._log.note("failed", "search", value=1j)
             raise ConnectionError
         return "found"
 

@@ -57,9 +57,7 @@ REFUSED = [
     ({"a": {1, 2}}, TypeError, "set"),
     ({"a": 2**63}, starling.NumberInexact, "9223372036854775808"),
     ({"a": -(10**5000)}, starling.NumberInexact, "bits"),
-    ({"a": "\ud800"}, starling.TextNotUtf8, "ud800"),
-    ({"\ud83d\ude00": 1}, starling.TextNotUtf8, "ud83d"),
-    ({"a": "\udcc3\udca9"}, starling.TextNotUtf8, "udcc3"),  # these two bytes spell "é"
+    (dict.fromkeys(["a\ud83c", "a\ud83d"]), starling.TextNotUtf8, "two keys"),
     ({"a": nested(15)}, starling.ValueTooDeep, "15"),
     ({"a": nested(200)}, starling.ValueTooDeep, "15"),
     ({"a": circular()}, starling.ValueTooDeep, "15"),

@@ -148,7 +148,7 @@ def _spelt(value: Any, path: _Path, levels: int = _REQUEST_LEVELS) -> Any:
         case bytes() | bytearray() | memoryview():
             return {"$base64": b64encode(bytes(value)).decode()}
         case str():
-            return _spelt_text(value, path)
+            return _spelt_text(value)
         case float() if not math.isfinite(value):
             name = "NaN" if math.isnan(value) else "Infinity" if value > 0 else "-Infinity"
             return {"$double": name}
@@ -207,27 +207,41 @@ def _spelt_map(value: dict[Any, Any], path: _Path, levels: int) -> Any:
                 f"the map key {key!r:.60} in {_where(path)} has the type {type(key).__name__}: "
                 "map keys must be strings, convert it with str()"
             )
-        pairs.append((_spelt_text(key, path), _spelt(item, (*path, key), levels)))
-    if _looks_like_form(value) or not all(isinstance(key, str) for key, _ in pairs):
-        return {"$map": pairs}
-    return dict(pairs)
+        pairs.append((_spelt_text(key), _spelt(item, (*path, key), levels)))
+    texts = [key for key, _ in pairs if isinstance(key, str)]
+    if len(set(texts)) < len(texts):
+        raise TextNotUtf8(
+            f"two keys in {_where(path)} differ only in halves of surrogate pairs",
+            "cut texts between characters",
+            code="E119",
+        )
+    return {"$map": pairs} if _looks_like_form(value) or len(texts) < len(pairs) else dict(pairs)
 
 
-def _spelt_text(text: str, path: _Path) -> Any:
-    """Surrogates are carried only where they stand for bytes that are not UTF-8 (PEP 383)."""
-    surrogate = None if text.isascii() else _SURROGATE.search(text)
-    if surrogate is None:
+def _spelt_text(text: str) -> Any:
+    if text.isascii() or not _SURROGATE.search(text := without_halves(text)):
+        return text
+    return {"$base64-text": b64encode(text.encode(errors="surrogateescape")).decode()}
+
+
+def without_halves(text: str) -> str:
+    """Keeps surrogates only where they stand for bytes that are not UTF-8 (PEP 383)."""
+    if not _SURROGATE.search(text):
         return text
     with suppress(UnicodeEncodeError):
-        raw = text.encode(errors="surrogateescape")
-        if raw.decode(errors="surrogateescape") == text:
-            return {"$base64-text": b64encode(raw).decode()}
-    raise TextNotUtf8(
-        f"a string in {_where(path)} has the surrogate {surrogate[0]!a} at index "
-        f"{surrogate.start()}, which UTF-8 cannot encode",
-        'send it as bytes: text.encode(errors="surrogatepass")',
-        code="E119",
-    )
+        if text.encode(errors="surrogateescape").decode(errors="surrogateescape") == text:
+            return text
+    return well_formed(text)
+
+
+def well_formed(text: str) -> str:
+    """Joins surrogate pairs, and replaces half of one by U+FFFD, because UTF-8 has no halves.
+
+    Whatever is not a string is left to the check of its caller.
+    """
+    if not isinstance(text, str) or text.isascii() or not _SURROGATE.search(text):
+        return text
+    return text.encode("utf-16-le", "surrogatepass").decode("utf-16-le", "replace")
 
 
 def _where(path: _Path) -> str:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
+from ..codec.values import well_formed
 from .delivery import Call, Delivery
 from .enclosing import enclosing_step
 
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
 
 def in_section(log: object, name: str) -> str:
     """The full name of a call."""
-    inside = enclosing_step()
+    name, inside = well_formed(name), enclosing_step()
     step = inside[1] if inside and inside[0] is log else None
     while step is not None and not step.is_section:
         step = step.inside
@@ -30,7 +31,7 @@ def name_of_wait(log: StepLog, name: str) -> str:
 
     Its steps keep the task's names, because released programs pay with their keys.
     """
-    inside = enclosing_step()
+    name, inside = well_formed(name), enclosing_step()
     step = tool = inside[1] if inside and inside[0] is log else None
     while tool is not None and not tool.is_tool:
         tool = tool.inside

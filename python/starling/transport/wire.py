@@ -19,7 +19,7 @@ from contextlib import suppress
 from typing import Any, Protocol, TypeAlias, cast
 from urllib.parse import quote
 
-from ..codec.values import from_json, to_json
+from ..codec.values import from_json, to_json, without_halves
 from ..durations import Duration, in_seconds
 from ..errors import Error, Invalid, error_of
 from ..named_errors import NodeUnreachable, TimedOut
@@ -71,7 +71,7 @@ def path_of(*parts: str) -> str:
     try:
         if _PLAIN("".join(parts)):  # so no part has a space
             return "/v1/" + " ".join(parts).replace("/", "%2F").replace(" ", "/")
-        return "/v1/" + "/".join(quote(part, safe="") for part in parts)
+        return "/v1/" + "/".join(quote(without_halves(part), safe="") for part in parts)
     except TypeError:
         wrong = next(part for part in parts if not isinstance(part, str))
         raise not_a_string(_NOUNS.get(parts[0], "name"), wrong) from None

@@ -183,7 +183,7 @@ class Skill(Serving):
                         await asyncio.sleep(UPGRADE_LOOK)
                     elif isinstance(error, Invalid) and self._rollout.gives_way(error):
                         self._fields["labels"] = self._bidding.labels
-                    elif error.field == "schema" and self._fields.pop("schema", None):
+                    elif _may_be_of_schema(error) and self._fields.pop("schema", None):
                         log.warning(_SCHEMA_TOO_LARGE, self._skill)
                     else:
                         raise
@@ -438,6 +438,11 @@ class Skill(Serving):
         what = "output" if getattr(error, "name", "") == "output_full" else "result"
         log.error("%s: the %s of %s cannot be stored: %s", self.name, what, run.id, error)
         return report_of_unfit(reason_of(error), what)
+
+
+def _may_be_of_schema(error: Error) -> bool:
+    """A node cannot decode a request whose schema has too many levels."""
+    return error.field == "schema" or error.name == "call_malformed"
 
 
 def _schema_of(skill: str, handler: Callable[..., Any]) -> Document | None:
