@@ -7,15 +7,19 @@ import { sourcesOfCaller } from "./deploys/build.js";
 import { Invalid } from "./errors.js";
 import { performance } from "./host.js";
 import { Mesh } from "./mesh.js";
-import { checkFunction, checkOptions, type Duration, milliseconds } from "./options.js";
+import {
+  checkFunction, checkOptions, type Duration, milliseconds, type Schema,
+} from "./options.js";
+import type { Arrives, Intact, Stored } from "./stored.js";
 import type { Task } from "./task.js";
 import { after, Condition } from "./timing.js";
-import { queryOf } from "./values.js";
+import { encode, queryOf } from "./values.js";
 import { Consumer, type EventHandler, type EventOptions } from "./workers/consumers.js";
 import { Elector, type VoteHandler } from "./workers/elector.js";
 import { Mailbox, type MailHandler, type MailOptions } from "./workers/mailbox.js";
 import { Serving } from "./workers/serving.js";
 import { type SkillOptions, SkillWorker } from "./workers/skill.js";
+import { forgetRoles, type Retire, takeOver } from "./workers/takeover.js";
 
 const EXIT_AFTER = 1000;
 // A SIGTERM for a process group also comes through each parent that forwards it, such as npm.
@@ -26,13 +30,22 @@ type Handler = Pick<Serving, "name" | "isIdle" | "serve" | "drain" | "close">;
 export interface AgentOptions extends ConnectOptions {
   /** How long running handlers get to finish when the agent drains. The default is 30 seconds. */
   grace?: Duration;
-  /** Tells deploys apart whose files are equal, such as the id of a commit. */
+  /**
+   * Tells deploys apart whose files are equal, such as the id of a commit. In one process, an agent
+   * replaces an earlier one that has the same name, node and version, and one of its handlers.
+   */
   version?: string;
   /** The `revision` of the skills that have none of their own. */
   revision?: string;
 }
 
-export type SkillHandler<Input, Result> = (input: Input, task: Task) => Result;
+/** Without a validator, the input must be of a type that arrives as it was sent. */
+export type SkillHandler<Input, Result> = Handle<Input, Result> & Arrives<Input>;
+
+type Handle<Input, Result> = (input: Input, task: Task) => Result;
+
+/** A missing payload reaches a handler without a validator as null, which only void allows for. */
+type Unchecked<Input> = [Input] extends [void] ? Input | null : Exclude<Input, undefined>;
 
 /**
  * An agent, whose handlers are declared before it starts.
@@ -52,7 +65,9 @@ export class Agent {
   readonly #changed = new Condition();
   readonly #unready = new Set<Handler>();
   #hasStarted = false;
+  #starting?: Promise<void>;
   #stopping?: Promise<void>;
+  #retiring?: Promise<void>;
   #failure?: { error: unknown };
 
   /** @param name The name under which its actions are recorded and its messages arrive. */
@@ -73,11 +88,15 @@ export class Agent {
    */
   skill<Input, Result>(
     name: string, handler: SkillHandler<Input, Result>,
-  ): Skill<Input, Awaited<Result>>;
+  ): Skill<Unchecked<Input>, Stored<Awaited<Result>>>;
+  skill<Input, Result, Payload = Input>(
+    name: string, options: SkillOptions<Input, Payload> & { input: Schema<Input, Payload> },
+    handler: Handle<Input, Result>,
+  ): Skill<Intact<Payload>, Stored<Awaited<Result>>>;
   skill<Input, Result, Payload = Input>(
     name: string, options: SkillOptions<Input, Payload>, handler: SkillHandler<Input, Result>,
-  ): Skill<Payload, Awaited<Result>>;
-  skill(name: string, ...rest: unknown[]): Skill {
+  ): Skill<Unchecked<Payload>, Stored<Awaited<Result>>>;
+  skill(name: string, ...rest: unknown[]): Skill<never> {
     const [options, handler] = split<SkillOptions>("agent.skill", rest);
     const texts = [String(handler), ...sourcesOfCaller(declareSkill)];
     this.#add(new SkillWorker(this.#session, name, options, handler, texts, this.#code));
@@ -134,8 +153,8 @@ export class Agent {
       await this.start();
       const names = this.#handlers.map((each) => each.name).filter(Boolean).join(", ");
       const line = `agent ${this.name} is ready (${names || "no handlers"}); Ctrl-C stops it`;
-      if (!this.#stopping) this.#session.transport.log(line);
-      await this.#changed.until(() => this.#stopping !== undefined);
+      if (!this.#isOver) this.#session.transport.log(line);
+      await this.#changed.until(() => this.#isOver);
       await this.#stopping;
       if (this.#failure) throw this.#failure.error;
     } finally {
@@ -146,15 +165,21 @@ export class Agent {
 
   /**
    * Starts the agent, and returns when the node has accepted all handlers. It leaves the signals
-   * to the application. An agent starts once, and a handler that is declared later starts at once.
+   * to the application. A handler that is declared later starts at once, and replaces one of its
+   * name. An agent that has stopped cannot start again.
    */
   async start(): Promise<void> {
-    if (this.#hasStarted || this.#stopping) {
-      throw new Invalid(`the agent ${this.name} starts only once`, { hint: "make a new Agent" });
-    }
+    this.#checkNotOver();
     const replay = activeReplay();
     if (replay) return replay.start(this.name, this.#where);
+    await (this.#starting ??= this.#begin());
+    await this.#changed.until(() => !this.#unready.size || this.#isOver);
+    if (this.#failure) throw this.#failure.error;
+  }
+
+  async #begin(): Promise<void> {
     await this.#session.meet().catch((error: unknown) => {
+      this.#starting = undefined;
       if (!this.#stopping) throw error;
     });
     if (this.#stopping) return;
@@ -163,8 +188,6 @@ export class Agent {
     this.#handlers.push(new Serving("", this.#session, `/v1/session${query}`));
     this.#hasStarted = true;
     for (const handler of this.#handlers) this.#serve(handler);
-    await this.#changed.until(() => !this.#unready.size || this.#stopping !== undefined);
-    if (this.#failure) throw this.#failure.error;
   }
 
   /**
@@ -180,8 +203,34 @@ export class Agent {
       .then(() => Promise.all(handlers.map((each) => each.close())))
       .then(() => this.mesh.close());
     this.#stopping ??= stopped;
+    forgetRoles(this.#retire);
     this.#changed.notify();
     return stopped;
+  }
+
+  /** Drains the handlers, but keeps the connection, because old modules may still use it. */
+  readonly #retire: Retire = () => {
+    if (this.#retiring) return this.#retiring;
+    const { transport, grace } = this.#session;
+    transport.log(`agent ${this.name} was started again in this process, which replaces the ` +
+      "earlier one; to run both, give them different names or versions");
+    forgetRoles(this.#retire);
+    this.#retiring = Promise.all(this.#handlers.map(async (each) => {
+      const closed = each.drain(grace).then(() => each.close());
+      await (each.isIdle ? closed : each.drain(0));
+    })).then(() => undefined);
+    this.#changed.notify();
+    return this.#retiring;
+  };
+
+  get #isOver(): boolean {
+    return (this.#stopping ?? this.#retiring) !== undefined;
+  }
+
+  #checkNotOver(): void {
+    if (!this.#isOver) return;
+    const state = this.#stopping ? "has stopped" : "was replaced by a later one";
+    throw new Invalid(`the agent ${this.name} ${state}`, { hint: "make a new Agent" });
   }
 
   #exitIfStuck(): void {
@@ -192,21 +241,31 @@ export class Agent {
   }
 
   #add(handler: Handler): void {
-    if (this.#stopping) throw new Invalid(`the agent ${this.name} has stopped`);
-    if (this.#handlers.some((each) => each.name === handler.name)) {
+    this.#checkNotOver();
+    const index = this.#handlers.findIndex((each) => each.name === handler.name);
+    if (index >= 0 && !this.#hasStarted) {
       throw new Invalid(`the agent ${this.name} already has a handler for ${handler.name}`);
     }
+    const [earlier] = index < 0 ? [] : this.#handlers.splice(index, 1);
+    if (earlier) this.#session.transport.log(`${handler.name}: a new handler replaces the old one`);
     this.#handlers.push(handler);
-    if (this.#hasStarted) this.#serve(handler);
+    if (this.#hasStarted) this.#serve(handler, earlier);
   }
 
-  #serve(handler: Handler): void {
-    this.#unready.add(handler);
-    handler.serve(() => {
+  #serve(handler: Handler, earlier?: Handler): void {
+    const onReady = (): void => {
       this.#unready.delete(handler);
       this.#changed.notify();
+    };
+    const { home } = this.#session.transport;
+    const role = encode([home, this.name, this.#code.version, handler.name]);
+    this.#unready.add(handler);
+    // A drain would apply to all skills of the session, so the earlier handler is stopped at once.
+    Promise.all([earlier?.close(), handler.name && takeOver(role, this.#retire)]).then(async () => {
+      await handler.serve(onReady);
+      onReady(); // it was closed, perhaps before the node had accepted it
     }).catch((error: unknown) => {
-      if (this.#stopping) return;
+      if (this.#isOver) return;
       this.#session.transport.log(`${handler.name || "the agent"} is not served: ${String(error)}`);
       this.#failure = { error };
       void this.stop({ grace: 0 });

@@ -7,12 +7,13 @@ export {
 } from "./client/decisions.js";
 export type { Event, EventsOptions, From } from "./client/events.js";
 export type {
-  Change, Entry, PolicyOptions, ReadOptions, SetOptions, Transaction, UpdateOptions,
+  Entry, PolicyOptions, ReadOptions, SetOptions, Transaction, UpdateOptions,
 } from "./client/keys.js";
 export type { OfferOptions, ResultOptions, Skill, SubmitOptions } from "./client/offers.js";
 export { type Chunk, OutputCollector } from "./client/output.js";
 export type { CallOptions, PlainRoute, RouteRequest } from "./client/routes.js";
 export type { ConnectOptions, WriteOptions } from "./client/session.js";
+export type { Change } from "./client/watched_keys.js";
 export type { Remedy } from "./deploys/build.js";
 export { Decline, Reject, Retry } from "./errors.js";
 export * from "./generated/errors.js";
@@ -23,11 +24,11 @@ export { type ErrorDetails, StarlingError } from "./starling_error.js";
 export type { HeldLock, Hold } from "./steps/blocks.js";
 export type { StepContext, StepFunction } from "./steps/executor.js";
 export type { ErrorClass, ErrorClasses } from "./steps/stored_errors.js";
+export type { NotStorable, Stored } from "./stored.js";
 export {
   type LockOptions, type ReserveOptions, type StepOptions, type SubtaskOptions, Task,
   type Usage, type WaitEventOptions,
 } from "./task.js";
-export type { Stored } from "./values.js";
 export type { EventHandler, EventOptions } from "./workers/consumers.js";
 export type { Ballot, VoteHandler, VoteRequest } from "./workers/elector.js";
 export type { MailHandler, MailOptions, Message } from "./workers/mailbox.js";

@@ -6,6 +6,7 @@ import { type Event, type EventsOptions, readEvents } from "./client/events.js";
 import { Keys } from "./client/keys.js";
 import {
   awaitEnd, offerOf, resultOf, type ResultOptions, type Skill, type SubmitOptions, termsOf,
+  type WithoutPayload,
 } from "./client/offers.js";
 import type { Chunk } from "./client/output.js";
 import {
@@ -51,8 +52,16 @@ export class Mesh extends Keys {
    *
    * @throws DeadLettered if the task fails permanently, and TaskCancelled if it is cancelled.
    */
-  async offer<Result = unknown, Payload = unknown>(
-    skill: string | Skill<Payload, Result>, payload?: NoInfer<Payload>,
+  offer<Result = unknown>(
+    skill: WithoutPayload<Result>, payload?: undefined,
+    options?: SubmitOptions & ResultOptions<Result>,
+  ): Promise<Result>;
+  offer<Result = unknown, Payload = unknown>(
+    skill: string | Skill<Payload, Result>, payload: NoInfer<Payload>,
+    options?: SubmitOptions & ResultOptions<Result>,
+  ): Promise<Result>;
+  async offer<Result>(
+    skill: string | Skill<never>, payload?: unknown,
     options: SubmitOptions & ResultOptions<Result> = {},
   ): Promise<Result> {
     const own = ["id", "ifDead", "timeout", "returns"];
@@ -65,8 +74,14 @@ export class Mesh extends Keys {
   }
 
   /** Submits a task, and returns as soon as it is stored. */
-  async submit<Payload = unknown>(
-    skill: string | Skill<Payload>, payload?: NoInfer<Payload>, options: SubmitOptions = {},
+  submit(
+    skill: WithoutPayload<unknown>, payload?: undefined, options?: SubmitOptions,
+  ): Promise<api.Task>;
+  submit<Payload = unknown>(
+    skill: string | Skill<Payload>, payload: NoInfer<Payload>, options?: SubmitOptions,
+  ): Promise<api.Task>;
+  async submit(
+    skill: string | Skill<never>, payload?: unknown, options: SubmitOptions = {},
   ): Promise<api.Task> {
     const terms = termsOf("mesh.submit", skill, payload, options, ["id", "ifDead"]);
     return offerOf(this.session, terms, options)();

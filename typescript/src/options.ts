@@ -1,6 +1,6 @@
 // The checks of what callers pass: durations, options and schemas.
 
-import { isGeneratorFunction } from "node:util/types";
+import { isDate, isGeneratorFunction } from "node:util/types";
 import { Invalid, ValueMismatch } from "./generated/errors.js";
 
 /** Milliseconds, or a text such as "1500ms", "30s", "1h30m" or "7d". */
@@ -83,7 +83,7 @@ export function checkOptions(call: string, options: unknown, known: readonly str
       throw refusal("is not supported", `use ${[...known, "mesh.call()"].join(", ")}`);
     } else if ((field === "returns" || field === "input") && !("~standard" in Object(value))) {
       throw refusal("must implement Standard Schema, as Zod does");
-    } else if ((field === "id" && value === "") || (value instanceof Date && isNaN(+value))) {
+    } else if ((field === "id" && value === "") || (isDate(value) && isNaN(+value))) {
       throw refusal(value ? "is an invalid date" : "is empty");
     }
   }
@@ -118,6 +118,10 @@ export async function validated<T>(
   if (!schema) return value as T;
   const result = await schema["~standard"].validate(value);
   if (!result.issues) return result.value;
+  if (value === null) { // a missing value was stored as null
+    const missing = await schema["~standard"].validate(undefined);
+    if (!missing.issues) return missing.value;
+  }
   const [issue] = result.issues;
   const keys = Array.from(issue?.path ?? [], (part) => typeof part === "object" ? part.key : part);
   const field = keys.map(String).join(".");

@@ -6,7 +6,9 @@ import {
   answerOf, type HumanAnswer, motionOf, type QuestionOptions, type VoteOptions,
 } from "./client/decisions.js";
 import { type Event, eventOf } from "./client/events.js";
-import { type OfferOptions, resultOf, type Skill, termsOf } from "./client/offers.js";
+import {
+  type OfferOptions, resultOf, type Skill, termsOf, type WithoutPayload,
+} from "./client/offers.js";
 import { Invalid } from "./errors.js";
 import type * as api from "./generated/routes.js";
 import {
@@ -19,7 +21,8 @@ import type { Result } from "./steps/call.js";
 import { retried, type StepFunction } from "./steps/executor.js";
 import { RunOutput } from "./steps/output.js";
 import { checkName, type StepLog } from "./steps/step_log.js";
-import { digestOf, encode, type Stored } from "./values.js";
+import type { Stored } from "./stored.js";
+import { digestOf, encode, wellFormed } from "./values.js";
 
 const SKILL_IN_NAME = 48; // characters of a skill in the automatic name of a subtask
 
@@ -153,6 +156,7 @@ export class Task {
     const known = ["returns", "attempts", "backoff", "runLimit", "repeatable", "signal"];
     checkOptions("task.step", options, known);
     checkFunction(`the step "${name}"`, run);
+    name = wellFormed(name);
     const { attempts, returns, repeatable, signal } = options;
     if (repeatable !== undefined && typeof repeatable !== "boolean") {
       throw new Invalid("the option repeatable is true or false", { field: "repeatable" });
@@ -173,6 +177,7 @@ export class Task {
   /** The idempotency key of a step. Only a deliberate restart of the step changes it. */
   stepKey(name: string): string {
     const { attempt, holding } = this.#log;
+    name = wellFormed(name);
     holding.keysRead.add(name);
     return attempt.choices.keyOf(holding.nameOf(name));
   }
@@ -244,9 +249,13 @@ export class Task {
    *
    * @throws DeadLettered if the subtask fails permanently, and TaskCancelled if it is cancelled.
    */
+  offer<T = unknown>(
+    skill: WithoutPayload<T>, payload?: undefined, options?: SubtaskOptions<T>,
+  ): Promise<T>;
   offer<T = unknown, Payload = unknown>(
-    skill: string | Skill<Payload, T>, payload?: NoInfer<Payload>, options: SubtaskOptions<T> = {},
-  ): Promise<T> {
+    skill: string | Skill<Payload, T>, payload: NoInfer<Payload>, options?: SubtaskOptions<T>,
+  ): Promise<T>;
+  offer<T>(skill: string | Skill<never>, payload?: unknown, options: SubtaskOptions<T> = {}) {
     const read = ({ details, value }: Result, how: Returns<T>) => {
       const name = typeof skill === "string" ? skill : skill.name;
       return resultOf({ ...(details as api.Task), skill: name, result: value }, how);
@@ -278,7 +287,8 @@ export class Task {
       const hint = "wait for a lock for at least 1 second";
       throw new Invalid(`invalid timeout: ${options.timeout}`, { hint, field: "timeout" });
     }
-    return new LockBlock(this.#log, name, key, { timeout, signal: options.signal }).hold(body);
+    const waiting = { timeout, signal: options.signal };
+    return new LockBlock(this.#log, wellFormed(name), wellFormed(key), waiting).hold(body);
   }
 
   /**
@@ -296,7 +306,7 @@ export class Task {
     checkFunction("task.reserve()", body);
     checkOptions("task.reserve", options, ["timeout"]);
     const timeout = milliseconds("timeout", options.timeout);
-    const block = new HoldBlock(this.#log, name, limit, amount, timeout);
+    const block = new HoldBlock(this.#log, wellFormed(name), limit, amount, timeout);
     return block.run(() => body(block.hold));
   }
 

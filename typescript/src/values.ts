@@ -3,10 +3,12 @@
 // Invariants:
 //   I1  No integer is rounded: one beyond 2^53 is a bigint in both directions.
 //   I2  The keys of an object are written in the node's order, so equal values have equal texts.
+//   I3  Half of a surrogate pair, which UTF-8 cannot express, is sent as U+FFFD.
 
 import { createHash, randomUUID } from "node:crypto";
-import { isDate, isUint8Array } from "node:util/types";
+import { isDate, isPromise, isUint8Array } from "node:util/types";
 import { NumberInexact, TextNotUtf8, ValueTooDeep } from "./generated/errors.js";
+import { dataKeysOf, memberOf } from "./instances.js";
 import type { Fields } from "./options.js";
 
 const FORMS = new Set(["$base64", "$base64-text", "$double", "$map"]);
@@ -21,16 +23,6 @@ const WHOLE = randomUUID();
 class WholeDouble {
   constructor(readonly text: string) {}
 }
-
-type Json =
-  string | number | boolean | null | undefined | readonly Json[] | { [key: string]: Json };
-
-/** The type of a value that was stored and read again. A tagged one, like a Map, is refused. */
-export type Stored<T> = unknown extends T ? T :
-  T extends Uint8Array ? Uint8Array :
-  T extends { toJSON(): infer Form } ? Form :
-  T extends Json | { [Symbol.toStringTag]: string } ? T :
-  T extends object ? { [Key in keyof T]: Stored<T[Key]> } : T;
 
 /** The JSON text of a value. `undefined` is null, except that an object omits such a member. */
 export function encode(value: unknown, depth = 0): string {
@@ -54,11 +46,13 @@ export function encode(value: unknown, depth = 0): string {
 }
 
 function encodeText(text: string): string {
-  if (SURROGATE.test(text) && /\p{Surrogate}/u.test(text)) {
-    const hint = "cut texts between characters, or call toWellFormed()";
-    throw new TextNotUtf8("a string contains half of a surrogate pair", { hint });
-  }
-  return JSON.stringify(text);
+  return JSON.stringify(wellFormed(text));
+}
+
+/** I3. Whatever is not a string is left to the check of its caller. */
+export function wellFormed(text: string): string {
+  if (typeof text !== "string" || !SURROGATE.test(text)) return text;
+  return text.replace(/\p{Surrogate}/gu, "\ufffd");
 }
 
 function encodeNumber(number: number): string {
@@ -78,22 +72,36 @@ function encodeObject(value: object, depth: number): string {
     return `[${Array.from(value as unknown[], (item) => encode(item, depth)).join(",")}]`;
   }
   if (isDate(value) && isNaN(+value)) throw new TypeError("an invalid date cannot be stored");
-  const members = value as Fields;
-  if (typeof members.toJSON === "function") {
+  if (typeof (value as Fields).toJSON === "function") {
     return encode((value as { toJSON(): unknown }).toJSON(), depth);
   }
   const tag = Object.prototype.toString.call(value);
   if (tag !== "[object Object]") {
-    const advice = value instanceof Promise ? "await it" : "use a plain object or an array";
+    // A getter may have made it just now, and then nothing else handles its rejection.
+    if (isPromise(value)) value.catch(() => undefined);
+    const advice = isPromise(value) ? "await it" : "use a plain object or an array";
     throw new TypeError(`a value of the type ${tag.slice(8, -1)} cannot be stored; ${advice}`);
   }
-  const keys = Object.keys(members).filter((key) => members[key] !== undefined);
-  keys.sort(keys.some((key) => SURROGATE.test(key)) ? byBytes : undefined);
-  const [only = ""] = keys;
-  if (keys.length === 1 && FORMS.has(only)) {
-    return `{"$map":[["${only}",${encode(members[only], depth)}]]}`;
+  return encodeMembers(value, depth);
+}
+
+function encodeMembers(value: object, depth: number): string {
+  const keys = dataKeysOf(value);
+  const hasSurrogates = keys.some((key) => SURROGATE.test(key));
+  if (hasSurrogates && new Set(keys.map(wellFormed)).size < keys.length) {
+    const hint = "cut texts between characters";
+    throw new TextNotUtf8("two keys differ only in halves of surrogate pairs", { hint });
   }
-  return `{${keys.map((key) => `${encodeText(key)}:${encode(members[key], depth)}`).join(",")}}`;
+  const members: string[] = [];
+  let [lastKey, lastText] = ["", ""];
+  for (const key of keys.sort(hasSurrogates ? byBytes : undefined)) {
+    const member = memberOf(value, key);
+    if (member === undefined) continue;
+    [lastKey, lastText] = [key, encode(member, depth)];
+    members.push(`${encodeText(key)}:${lastText}`);
+  }
+  if (members.length === 1 && FORMS.has(lastKey)) return `{"$map":[["${lastKey}",${lastText}]]}`;
+  return `{${members.join(",")}}`;
 }
 
 function byBytes(one: string, other: string): number {
@@ -193,7 +201,7 @@ export function pathOf(...parts: string[]): string {
 }
 
 export function segmentOf(name: unknown): string {
-  if (typeof name === "string") return encodeURIComponent(name);
+  if (typeof name === "string") return encodeURIComponent(wellFormed(name));
   throw new TypeError(`a key, name or id must be a string, but got the type ${typeof name}`);
 }
 
@@ -202,7 +210,7 @@ export function queryOf(fields: object): string {
   const pairs = Object.entries(fields).flatMap(([name, value]: [string, unknown]) => {
     const values: unknown[] = value === undefined ? [] : Array.isArray(value) ? value : [value];
     const text = values.map((each) => (typeof each === "string" ? each : encode(each))).join(",");
-    return values.length ? [`${encodeURIComponent(name)}=${encodeURIComponent(text)}`] : [];
+    return values.length ? [`${segmentOf(name)}=${segmentOf(text)}`] : [];
   });
   return pairs.length ? `?${pairs.join("&")}` : "";
 }

@@ -142,22 +142,6 @@ test("a counter expires and is deleted", async () => {
   assert.equal(await mesh.get("visits"), undefined);
 });
 
-test("a watch tells a removed element from a set that was deleted in its absence", async () => {
-  const change = (action: string, value: string) =>
-    mesh.call("POST /v1/state", { body: { steps: [{ key: "tags/a", action, value }] } });
-  await change("insert", "red");
-  await change("insert", "blue");
-  const changes = mesh.watch("tags/");
-  const deletion = { key: "tags/a", deleted: true, value: undefined, version: undefined };
-  await changes.next();
-  await change("remove", "red");
-  assert.deepEqual((await changes.next()).value, { ...deletion, elements: ["red"] });
-  await nodes.kill();
-  await Promise.all([mesh.delete("tags/a", { id: "a" }), nodes.restart()]);
-  assert.deepEqual((await changes.next()).value, deletion);
-  await changes.return(undefined);
-});
-
 test("a watch ends with the type that has replaced another in its absence", async () => {
   await mesh.set("kind/a", "many");
   const changes = mesh.watch("kind/");

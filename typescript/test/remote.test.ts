@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -36,6 +36,21 @@ test("a token has its scopes, and is not sent to a node with another key", async
   }
   await assert.rejects(connect("shop", { url: "starling://secret@host" }), (error: Error) =>
     /invalid connection string/.test(error.message) && !error.message.includes("secret"));
+});
+
+test("without a pin, the authorities in SSL_CERT_FILE or SSL_CERT_DIR are trusted", async (t) => {
+  const url = (await newToken("read")).url.replace(/\?.*/, "");
+  const [certificate, folder] = [join(nodes.folder, "n0/api.crt"), join(nodes.folder, "trusted")];
+  mkdirSync(folder);
+  copyFileSync(certificate, join(folder, "0123abcd.0"));
+  const { env } = process;
+  t.after(() => (process.env = env));
+  for (const chosen of [{ SSL_CERT_FILE: certificate }, { SSL_CERT_DIR: folder }]) {
+    process.env = chosen;
+    await (await connect("shop", { url, timeout: "30s" })).close();
+  }
+  process.env = { SSL_CERT_FILE: join(nodes.folder, "n1/api.crt") };
+  await assert.rejects(connect("shop", { url, timeout: "30s" }), { hint: /SSL_CERT_FILE/ });
 });
 
 test("an agent takes a renewed token from its file, and ends when that is revoked", async (t) => {

@@ -310,13 +310,13 @@ test("a handler's mistakes dead-letter its task with their names", async (t) => 
     if (mistake === "result") return new Map();
     if (mistake === "step") return task.step("id", () => 2 ** 60);
     if (mistake === "timeout") return task.lock("a", "b", String, { timeout: 999 });
-    if (mistake === "emoji") return task.step("tea🍵".slice(0, 4), String);
+    if (mistake === "empty") return task.step("", String);
     if (mistake === "lock") return task.step("outer", () => task.lock("a", "b", () => 1));
     return [await task.step("twice", () => 1), await task.step("twice", () => 2)];
   });
   await agent.start();
   const causes = {
-    result: /type Map cannot be stored/, step: /beyond 2\^53/, emoji: /surrogate pair/,
+    result: /type Map cannot be stored/, step: /beyond 2\^53/, empty: /invalid step name/,
     lock: /inside a step/, name: /already used the name "twice"/, timeout: /invalid timeout/,
   };
   for (const [mistake, cause] of Object.entries(causes)) {

@@ -1,5 +1,6 @@
 // Reading events.
 
+import { isDate } from "node:util/types";
 import { Invalid } from "../errors.js";
 import type * as api from "../generated/routes.js";
 import { type Abortable, type Returns, validated } from "../options.js";
@@ -36,7 +37,7 @@ export interface EventsOptions<T> extends Returns<T>, Abortable {
 }
 
 export function fromOf(from: From = "now"): string {
-  return from instanceof Date ? from.toISOString() : from;
+  return isDate(from) ? from.toISOString() : from;
 }
 
 /** Any producer may have set the attributes, so none of them makes this fail. */

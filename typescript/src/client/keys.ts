@@ -10,8 +10,11 @@ import {
 } from "../options.js";
 import { scopes } from "../scope.js";
 import type { Sending } from "../transport/transport.js";
-import { asStored, copyOf, encode, isPlain, pathOf, queryOf, rewritten } from "../values.js";
+import {
+  asStored, copyOf, encode, isPlain, pathOf, queryOf, rewritten, wellFormed,
+} from "../values.js";
 import { type Session, WRITE_OPTIONS, type WriteOptions } from "./session.js";
+import { type Change, changeOf, WatchedKeys } from "./watched_keys.js";
 
 const NEVER = ". and . == null"; // a condition that no value meets
 const RACES = ["conflict", "condition_false"];
@@ -21,14 +24,6 @@ const POLICY_PATH = pathOf("state", "starling/policy");
 
 /** A key with its value, version and author. */
 export type Entry<T = unknown> = Omit<api.Entry, "value"> & { value: T };
-
-/**
- * The present value of a key, or its deletion. A change of a set has only the inserted element, or
- * is a deletion of just the `elements`.
- */
-export type Change<T = unknown> =
-  | { key: string; deleted: false; value: T; version: string }
-  | { key: string; deleted: true; value: undefined; version: undefined; elements?: unknown[] };
 
 export interface ReadOptions<T> extends Returns<T>, Abortable {
   /** For a strict key, includes every write that was committed before this call. */
@@ -55,7 +50,9 @@ export type Transaction = Pick<Draft, "get" | "set" | "delete" | "publish">;
 /** It returns undefined if another client has written first. */
 type Commit = (method: string, path: string, fields: Fields) => Promise<api.Written | undefined>;
 
-async function typedEntry<T>(entry: api.Entry, options: Returns<T>): Promise<Entry<T>> {
+async function typedEntry<T, E extends Pick<Entry, "key" | "value">>(
+  entry: E, options: Returns<T>,
+): Promise<Omit<E, "value"> & { value: T }> {
   const value = await validated(options.returns, entry.value, `the value of "${entry.key}"`);
   return { ...entry, value };
 }
@@ -97,63 +94,32 @@ export class Keys {
   }
 
   /**
-   * Yields the values under a prefix, and then each change. After a restart of the node, it yields
-   * only what differs from what the reader has.
+   * Yields the values under a prefix, and then each change. A change has the key's whole value,
+   * also for a set. All changes of a transaction but the last are `partial`. After a restart of the
+   * node, it yields what differs from what the reader has, as one transaction.
    */
   async *watch<T = unknown>(
     prefix: string, options: Returns<T> & Abortable = {},
   ): AsyncGenerator<Change<T>> {
     checkOptions("mesh.watch", options, ["returns", "signal"]);
-    // By type and key. A set has at most `size` elements.
-    const shown = new Map<string, { key: string; contents: string; size: number }>();
-    const deletion =
-      (key: string) => ({ key, deleted: true, value: undefined, version: undefined }) as const;
-    let listed = new Set<string>();
+    const watched = new WatchedKeys();
     const target = (): string => "/v1/watch" + queryOf({ prefix });
     for await (const item of this.session.transport.events<api.StateStream>(target, options)) {
-      const { phase, entry, removed } =
-        item.event === "state" ? item.data : ({} as Partial<api.StateEvent>);
-      if (phase === undefined || phase === "lagged") listed = new Set();
-      for (const [slot, { key }] of phase === "caught_up" ? shown : []) {
-        if (listed.has(slot) || !shown.delete(slot)) continue;
-        yield deletion(key);
-        yield* this.#typesLeft(key, slot, shown, options);
-      }
-      if (!entry) continue;
-      const { key, type, version } = entry;
-      const slot = `${type} ${key}`;
-      // A version alone identifies the contents only of an entry with a single value.
-      const isSingle = type === "lww" || type === "strict";
-      const contents = isSingle ? version : encode([version, entry.value, entry.siblings]);
-      listed.add(slot);
-      const elements = type === "set" ? ((entry.value ?? []) as unknown[]) : [];
-      const before = phase === "change" ? (shown.get(slot)?.size ?? 0) : 0;
-      if (removed) {
-        const size = elements.length && before - elements.length;
-        if (size > 0) shown.set(slot, { key, contents: "", size });
-        else shown.delete(slot);
-        yield elements.length ? { ...deletion(key), elements } : deletion(key);
-        yield* this.#typesLeft(key, slot, shown, options);
-      } else if (shown.get(slot)?.contents !== contents) {
-        const size = entry.unavailable ? Infinity : before + elements.length;
-        shown.set(slot, { key, contents, size });
-        yield { key, deleted: false, value: (await typedEntry(entry, options)).value, version };
+      for (const taken of watched.take(item.event === "state" ? item.data : undefined)) {
+        const change = taken.deleted ? await this.#leftBy(taken, watched, options) : taken;
+        if (change.deleted || change.unavailable) yield change as Change<T>;
+        else yield await typedEntry(change, options);
       }
     }
   }
 
-  /** The other types under the key of a removal, which the reader must not take for gone. */
-  async *#typesLeft<T>(
-    key: string, removed: string, shown: Map<string, unknown>, options: Returns<T> & Abortable,
-  ): AsyncGenerator<Change<T>> {
-    for (const type of ["set", "counter", "mv", "lww"]) {
-      if (`${type} ${key}` === removed || !shown.has(`${type} ${key}`)) continue;
-      const target = pathOf("state", key) + queryOf({ type });
-      const entry = await this.#read(target, { signal: options.signal });
-      if (!entry) continue;
-      const { value, version } = await typedEntry(entry, options);
-      yield { key, deleted: false, value, version };
+  /** A key with two types is not deleted with one of them, and then has the value of the other. */
+  async #leftBy(deletion: Change, watched: WatchedKeys, { signal }: Abortable): Promise<Change> {
+    for (const type of watched.typesOf(deletion.key)) {
+      const entry = await this.#read(pathOf("state", deletion.key) + queryOf({ type }), { signal });
+      if (entry) return { ...changeOf(entry), partial: deletion.partial };
     }
+    return deletion;
   }
 
   /** Sets a key, and returns when the write is durable on the node. */
@@ -334,7 +300,7 @@ class Draft {
 
   constructor(keys: readonly string[], entries: api.Entry[]) {
     for (const key of keys) {
-      const { version = "", value } = entries.find((entry) => entry.key === key) ?? {};
+      const { version = "", value } = entries.find((x) => x.key === wellFormed(key)) ?? {};
       this.#steps.set(key, { if_version: version, action: "check", value });
     }
   }

@@ -25,6 +25,9 @@ export interface Skill<Payload = unknown, Result = unknown> {
   readonly [types]?: (payload: Payload) => Result;
 }
 
+/** A skill that can be offered without a payload. Its handler or validator gets null. */
+export type WithoutPayload<Result> = string | Skill<null, Result> | Skill<undefined, Result>;
+
 /** A skill sets these for the tasks whose offer and policy do not. */
 export interface RetryOptions extends Pick<NewTask, "attempts"> {
   /** The task is retried until this long after its first failure. */

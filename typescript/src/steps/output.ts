@@ -6,8 +6,10 @@
 //   I3  Under a new award, a run sends again what a replay would emit. The node drops repetitions.
 //   I4  The node has a run's notices (include/starling/task_output.hpp) before what they concern.
 
+import { isUint8Array } from "node:util/types";
 import { errorOf, Unknown, ValueTooLong } from "../errors.js";
 import type { Emission, EmitReports, EmittedChunk } from "../generated/routes.js";
+import { performance } from "../host.js";
 import { scopes } from "../scope.js";
 import { Condition, pause } from "../timing.js";
 import type { Transport } from "../transport/transport.js";
@@ -19,6 +21,7 @@ const CHUNK_BYTES = 64 * 1024;
 const CHUNKS_PER_REQUEST = 1000;
 const REQUEST_BYTES = 128 * 1024;
 const LINGER = 4; // milliseconds between two requests; the first chunk after a pause leaves at once
+const FIRST_HALF = /[\ud800-\udbff]/; // of a surrogate pair
 const FROM_START = "starling/from-start";
 const FROM_SAVED = "starling/from-saved";
 
@@ -34,6 +37,7 @@ const outboxes = new WeakMap<Transport, Outbox>();
 export class RunOutput {
   readonly #outbox: Outbox;
   readonly #progress = new Condition();
+  readonly #halves = new Map<Call | undefined, string>();
   #sent: Chunk[] = []; // I3
   #sending: Chunk[] = [];
   #unsent: Chunk[] = [];
@@ -54,10 +58,11 @@ export class RunOutput {
     if (feedback?.length && steps?.length) this.#unsent.push(notice("starling/lists-steps"));
   }
 
-  async add(data: unknown, step?: Call): Promise<void> {
+  async add(given: unknown, step?: Call): Promise<void> {
+    const data = typeof given === "string" ? this.#whole(given, step) : given;
     const text = encode(data);
     const size =
-      Buffer.byteLength(typeof data === "string" || data instanceof Uint8Array ? data : text);
+      Buffer.byteLength(typeof data === "string" || isUint8Array(data) ? data : text);
     if (size > CHUNK_BYTES) {
       const message = `the chunk has ${size} bytes, and the limit is 64 KiB`;
       throw new ValueTooLong(message, { hint: "split it" });
@@ -130,6 +135,15 @@ export class RunOutput {
     this.#sent.push(...this.#sending.splice(0));
     this.#progress.notify();
     if (this.#unsent.length) this.#outbox.wake(this);
+  }
+
+  /** A text that ends inside a character leaves that to the next text of its step. */
+  #whole(piece: string, step?: Call): string {
+    const text = (this.#halves.get(step) ?? "") + piece;
+    this.#halves.delete(step);
+    if (!FIRST_HALF.test(text.slice(-1))) return text;
+    this.#halves.set(step, text.slice(-1));
+    return text.slice(0, -1);
   }
 
   #append(chunk: Chunk): void {

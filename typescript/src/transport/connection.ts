@@ -27,6 +27,13 @@ export class Broken extends Error {
   }
 }
 
+/** The node has not read the request. */
+class Unsent extends Broken {
+  constructor() {
+    super(false);
+  }
+}
+
 /** The response has not come in time. */
 export class Late extends Broken {}
 
@@ -57,6 +64,12 @@ export class Connection {
       if (this.#head && this.#framing === "close") this.#finish(this.#head);
       this.close();
     });
+    // A full node closes idle connections. A Unix socket reports these errors only if the other end
+    // has closed without reading everything, so the request had no effect.
+    socket.on("error", ({ code }: NodeJS.ErrnoException) => {
+      const isLocal = !("encrypted" in socket);
+      if (isLocal && (code === "EPIPE" || code === "ECONNRESET")) this.close(Unsent);
+    });
     socket.on("close", () => {
       this.close();
       onClosed?.(this);
@@ -66,7 +79,7 @@ export class Connection {
   /** A connection keeps the process alive only while a `wanted` request is open. */
   ask(request: string, patience = Infinity, wanted = true): Promise<Reply> {
     if (this.#early) return Promise.resolve(this.#early);
-    if (!this.isOpen) return Promise.reject(new Broken(false));
+    if (!this.isOpen) return Promise.reject(new Unsent());
     return new Promise((resolve, reject) => {
       this.#answer = { resolve, reject };
       if (patience < Infinity) this.#cancelTimer = after(patience, () => this.close(Late), false);
@@ -100,7 +113,7 @@ export class Connection {
     if (this.isOpen) this.socket.write("\n");
   }
 
-  close(Why = Broken): void {
+  close(Why: new () => Broken = Broken): void {
     this.isOpen = false;
     this.#cancelTimer?.();
     this.socket.destroy();

@@ -5,13 +5,15 @@
 // No error contains a part of the string, because a malformed one may have the token anywhere.
 
 import { readFileSync } from "node:fs";
+import type { SecureContext } from "node:tls";
 import { Invalid } from "../errors.js";
 import type { Endpoint } from "../generated/routes.js";
 import { performance, TextDecoder } from "../host.js";
+import { trustingContext } from "./authorities.js";
 
 export const SCHEME = "starling://";
 /** With this among its pins, a client also accepts what it would accept without pins. */
-export const AUTHORITY_PIN = "or-any-certificate-from-a-trusted-authority";
+const AUTHORITY_PIN = "or-any-certificate-from-a-trusted-authority";
 
 const ADDRESS = /^(?:([\w.-]+)|\[([0-9A-Za-z:.]+)\]):(\d{1,5})(\/[\w./~-]*)?$/;
 const PIN = /^[\w-]{43}$/;
@@ -38,6 +40,7 @@ export class ConnectionString {
   #token: string;
   readonly #file?: string;
   #readAt = 0;
+  #context?: SecureContext;
 
   /** `source` is the string, or the name of a file in which a tool may renew it. */
   constructor(source: string) {
@@ -63,6 +66,15 @@ export class ConnectionString {
     }
     if (!this.pins.every((pin) => PIN.test(pin))) throw invalid("a pin must have 43 characters");
     if (this.term < 1000 || this.term > 120_000) throw invalid("term must be 1 to 120 seconds");
+  }
+
+  /** The authorities are read once, and only if the pins leave anything to them. */
+  get context(): SecureContext | undefined {
+    return this.needsPin ? undefined : (this.#context ??= trustingContext());
+  }
+
+  get needsPin(): boolean {
+    return this.pins.length > 0 && !this.pins.includes(AUTHORITY_PIN);
   }
 
   /** The token that the string's file held at most `age` milliseconds ago. */

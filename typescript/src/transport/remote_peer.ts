@@ -15,9 +15,7 @@ import type { Endpoints } from "../generated/routes.js";
 import { after, sinceBoot } from "../timing.js";
 import { randomId } from "../values.js";
 import { Connection, documentIn, Late, type Reply } from "./connection.js";
-import {
-  type Address, addressOf, AUTHORITY_PIN, type ConnectionString,
-} from "./connection_string.js";
+import { type Address, addressOf, type ConnectionString } from "./connection_string.js";
 import { connected, Peer, type Request } from "./peer.js";
 
 const HEARTBEATS = 5; // in one term
@@ -99,12 +97,12 @@ export class RemotePeer extends Peer {
   async #secure(patience: number): Promise<TLSSocket> {
     const { host, port } = this.#parts;
     const servername = isIP(host) ? undefined : host;
-    const options = { host: this.ip, port, servername, rejectUnauthorized: false };
+    const secureContext = this.url.context;
+    const options = { host: this.ip, port, servername, secureContext, rejectUnauthorized: false };
     const socket = await connected(connect(options), "secureConnect", patience);
-    const { pins } = this.url;
+    const { pins, needsPin } = this.url;
     const key = socket.getPeerX509Certificate()?.publicKey.export({ type: "spki", format: "der" });
     const isPinned = key && pins.includes(createHash("sha256").update(key).digest("base64url"));
-    const needsPin = pins.length > 0 && !pins.includes(AUTHORITY_PIN);
     if (isPinned || (socket.authorized && !needsPin)) return socket.setNoDelay();
     socket.destroy();
     if (needsPin) throw new ServerUntrusted("its certificate matches no pin");
@@ -180,7 +178,8 @@ export async function findRemotePeer(
   const listed = [...causes].map(([address, cause]) => `${address}: ${textOf(cause)}`).join("; ");
   // After a failure, a new machine may have an old address.
   if (!last && [...causes.values()].some((cause) => cause instanceof ServerUntrusted)) {
-    const hint = "compare the pins with starling endpoints, run on a node";
+    const hint = url.pins.length ? "compare the pins with starling endpoints, run on a node" :
+      "add a pin to the connection string, or name the authority's certificate in SSL_CERT_FILE";
     const message = `no node could be verified, so the token was not sent: ${listed}`;
     throw new ServerUntrusted(message, { hint });
   }

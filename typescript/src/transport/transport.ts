@@ -84,6 +84,11 @@ export class Transport {
     return this.#peer?.address;
   }
 
+  /** Like `address`, but it stays the same when a remote client moves. */
+  get home(): string | undefined {
+    return this.#url?.addresses[0] ?? this.address;
+  }
+
   get isRemote(): boolean {
     return this.#url !== undefined;
   }

@@ -24,6 +24,7 @@ import type { ErrorClasses } from "../steps/stored_errors.js";
 import { Task } from "../task.js";
 import { pause } from "../timing.js";
 import { decode, digestOf, encode, isPlain, pathOf, queryOf } from "../values.js";
+import { jsonSchemaOf } from "./json_schema.js";
 import { inputOf, Serving, stackOf, UnfitInput } from "./serving.js";
 import { Slots } from "./slots.js";
 
@@ -135,7 +136,9 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
           void this.#warnOfStranded();
         });
       } catch (error) {
-        const isOfSchema = error instanceof StarlingError && error.field === "schema";
+        // A node cannot decode a request whose schema has too many levels.
+        const isOfSchema = error instanceof StarlingError &&
+          (error.field === "schema" || error.code === "call_malformed");
         if (isOfSchema && this.#dropSchema()) continue;
         const isOld = error instanceof MethodNotAllowed; // a node of 0.3.0 takes only a GET
         if (!isOld && !(error instanceof UpgradeNeeded)) throw error;
@@ -148,7 +151,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
   /** The skill is served without it. Returns false if there was none. */
   #dropSchema(): boolean {
     if (!this.body?.schema) return false;
-    this.log("the input's schema is too large for its tool; use a contract");
+    this.log("the input's schema is too large or too deep for its tool; use a contract");
     return delete this.body.schema;
   }
 
@@ -379,14 +382,4 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
 
 function failure(reason: string, fields: object = {}): Report {
   return { action: "fail", fields: { reason, retry: true, ...fields } };
-}
-
-/** The JSON Schema of a validator that implements Standard JSON Schema, for the skill's tool. */
-function jsonSchemaOf(schema?: Schema): string | undefined {
-  const standard = schema?.["~standard"] as { jsonSchema?: { input(options: object): unknown } };
-  try {
-    return standard.jsonSchema && encode(standard.jsonSchema.input({ target: "draft-2020-12" }));
-  } catch {
-    return undefined; // there is no validator, or JSON Schema cannot express its type
-  }
 }
