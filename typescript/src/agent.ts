@@ -208,6 +208,11 @@ export class Agent {
     return stopped;
   }
 
+  /** @internal For `PrivateMesh.serve()`. */
+  redirect(node: string): void {
+    if (!this.#hasStarted) this.#session.transport.redirect(node);
+  }
+
   /** Drains the handlers, but keeps the connection, because old modules may still use it. */
   readonly #retire: Retire = () => {
     if (this.#retiring) return this.#retiring;

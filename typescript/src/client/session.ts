@@ -99,6 +99,7 @@ export class Session {
 
   call<T>(method: string, target: string, body?: object, sending: Sending = {}): Promise<T> {
     sending.signal?.throwIfAborted();
+    scopes.getStore()?.attempt?.worker.transport.checkCallOfHandler?.(method, target);
     const { call, prepare } = scopes.getStore()?.step ?? {};
     // Another try or another task may have the step's work, or its lock, by now.
     if (call?.aborted && call.isInFunction && method !== "GET") throw call.aborted.reason;

@@ -58,8 +58,8 @@ interface Try extends Sending {
 
 export class Transport {
   isClosed = false;
-  readonly #wanted: string;
-  readonly #url?: ConnectionString;
+  #wanted: string;
+  #url?: ConnectionString;
   #peer?: Peer;
   #finding?: Promise<Peer>;
   #idle: Connection[] = [];
@@ -92,6 +92,16 @@ export class Transport {
   get isRemote(): boolean {
     return this.#url !== undefined;
   }
+
+  /** Selects another node on this machine, for a test. */
+  redirect(node: string): void {
+    if (this.#peer instanceof RemotePeer) this.#peer.end();
+    for (const connection of this.#connections.keys()) connection.close();
+    [this.#wanted, this.#url, this.#peer] = [node, undefined, undefined];
+  }
+
+  /** A stand-in for a node throws here if one of its handlers calls a real mesh. */
+  checkCallOfHandler?(method: string, target: string): void;
 
   /** Returns the node's document, or throws its error. */
   async call<T>(method: string, target: string, body?: unknown, sending: Sending = {}): Promise<T> {
