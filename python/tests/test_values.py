@@ -10,6 +10,7 @@ import random
 import struct
 import subprocess
 from collections.abc import Awaitable, Callable
+from types import GenericAlias
 from typing import Any
 
 import pytest
@@ -290,3 +291,17 @@ def test_long_strings_are_encoded_as_the_json_module_does() -> None:
 @pytest.mark.parametrize("text", ["=", "AAAA=", "AAAA====", "AAAAAP9=", "AAAAAB==", "AA==AAAA"])
 def test_base64_that_is_not_canonical_stays_a_map(text: str) -> None:
     assert from_json(json.dumps({"$base64": text}).encode()) == {"$base64": text}
+
+
+async def test_a_worker_whose_schema_is_too_deep_for_the_node_serves(dev: PrivateMesh) -> None:
+    def count(data: Any) -> int:
+        return len(data)
+
+    deep: Any = int
+    for _ in range(17):
+        deep = GenericAlias(list, deep)
+    count.__annotations__["data"] = deep
+    async with starling.connect("ann") as mesh:
+        mesh.skill(name := next(NAMES))(count)
+        await mesh.ready()
+        assert await mesh.offer(name, [[]]) == 1

@@ -21,7 +21,8 @@ export type Stored<T> = unknown extends T ? T :
   T extends undefined ? null :
   T extends void ? T :
   T extends bigint ? number | bigint :
-  T extends Uint8Array ? Uint8Array :
+  T extends ArrayBuffer | (Uint8Array & { toJSON(): unknown }) ? Uint8Array :
+  T extends Uint8Array ? T :
   T extends readonly unknown[] ? StoredList<T> :
   T extends ArrayBufferView & Iterable<infer Item> ? Stored<Item>[] :
   T extends { toJSON(): infer Form } ? Stored<Form> :

@@ -6,7 +6,7 @@
 //   I3  Half of a surrogate pair, which UTF-8 cannot express, is sent as U+FFFD.
 
 import { createHash, randomUUID } from "node:crypto";
-import { isDate, isPromise, isUint8Array } from "node:util/types";
+import { isArrayBuffer, isDate, isPromise, isUint8Array } from "node:util/types";
 import { NumberInexact, TextNotUtf8, ValueTooDeep } from "./generated/errors.js";
 import { dataKeysOf, memberOf } from "./instances.js";
 import type { Fields } from "./options.js";
@@ -67,6 +67,7 @@ function encodeNumber(number: number): string {
 function encodeObject(value: object, depth: number): string {
   if (depth > DEPTH_MAX) throw new ValueTooDeep("a value is too deep, or contains itself");
   if (value instanceof WholeDouble) return value.text;
+  if (isArrayBuffer(value)) return encode(new Uint8Array(value));
   if (isUint8Array(value)) return `{"$base64":"${Buffer.from(value).toString("base64")}"}`;
   if (Array.isArray(value) || (ArrayBuffer.isView(value) && Symbol.iterator in value)) {
     return `[${Array.from(value as unknown[], (item) => encode(item, depth)).join(",")}]`;

@@ -85,6 +85,8 @@ test("the types of inputs, results, steps and subtasks are those that arrive", a
     const { day, list, n } = await task.offer(due);
     const none: null = await task.step("none", () => undefined);
     const vector: number[] = await task.step("vector", () => new Float32Array([1]));
+    const bytes: Uint8Array = await task.step("bytes", () => new ArrayBuffer(1));
+    assert.deepEqual(bytes, new Uint8Array(1));
     return [day.slice(0, 4), list satisfies null[], BigInt(n) + 1n, none, vector] as const;
   });
   await agent.start();
