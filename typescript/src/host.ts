@@ -9,6 +9,7 @@ export { performance } from "node:perf_hooks";
 export { TextDecoder } from "node:util";
 
 export const { clearTimeout, setImmediate, setTimeout } = timers;
+export const nextTick = process.nextTick.bind(process);
 export const wallClock = Date.now.bind(Date);
 
 /**

@@ -1,9 +1,9 @@
 // What a call knows about the handler and the step whose code makes it.
 
 import { AsyncLocalStorage } from "node:async_hooks";
+import { shared } from "./host.js";
 import type { Attempt } from "./steps/attempt.js";
 import type { Call } from "./steps/call.js";
-import type { Promises } from "./steps/promises.js";
 
 /** One try of a step's function. */
 export interface StepScope {
@@ -33,13 +33,16 @@ export interface Scope {
   /** How often the code has offered each id. */
   offers: Map<string, number>;
   attempt?: Attempt;
-  /** Only in the handler's own code, whose promises and timers are watched. */
-  promises?: Promises;
   step?: StepScope;
   guards?: readonly Guard[];
 }
 
-export const scopes = new AsyncLocalStorage<Scope | undefined>();
+export const scopes = shared("scopes", () => new AsyncLocalStorage<Scope | undefined>());
+
+/** Also awaits the result in the scope, because a lazy thenable begins its work only then. */
+export function runIn<T>(scope: Scope, work: () => T | PromiseLike<T>): Promise<T> {
+  return scopes.run(scope, async () => await work());
+}
 
 /** The scope of a handler. Any producer may have set the traceparent of an event. */
 export function scopeOf(source: string, traceparent: unknown): Scope {

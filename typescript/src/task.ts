@@ -152,7 +152,11 @@ export class Task {
     name: string, run: StepFunction<unknown>, options: StepOptions<T> & Required<Returns<T>>,
   ): Promise<T>;
   step<T>(name: string, run: StepFunction<T>, options?: StepOptions<T>): Promise<Stored<T>>;
-  async step(name: string, run: StepFunction<unknown>, options: StepOptions<unknown> = {}) {
+  step(name: string, run: StepFunction<unknown>, options: StepOptions<unknown> = {}) {
+    return this.#log.attempt.loose.hand(() => this.#step(name, run, options));
+  }
+
+  async #step(name: string, run: StepFunction<unknown>, options: StepOptions<unknown>) {
     const known = ["returns", "attempts", "backoff", "runLimit", "repeatable", "signal"];
     checkOptions("task.step", options, known);
     checkFunction(`the step "${name}"`, run);
@@ -277,9 +281,13 @@ export class Task {
    * @param key What to lock, in 1 to 200 bytes.
    * @throws TimedOut after the `timeout`. Later runs get the same error.
    */
-  async lock<T>(
+  lock<T>(
     name: string, key: string, body: Body<HeldLock, T>, options: LockOptions = {},
   ): Promise<T> {
+    return this.#log.attempt.loose.hand(() => this.#lock(name, key, body, options));
+  }
+
+  async #lock<T>(name: string, key: string, body: Body<HeldLock, T>, options: LockOptions) {
     checkFunction("task.lock()", body);
     checkOptions("task.lock", options, ["timeout", "signal"]);
     const timeout = milliseconds("timeout", options.timeout);
@@ -299,15 +307,17 @@ export class Task {
    * @throws LimitReached if the amount is spent, the time has passed, or the holds in the way
    *   cannot end while this task waits.
    */
-  async reserve<T>(
+  reserve<T>(
     name: string, limit: string, amount: number | string, body: Body<Hold, T>,
     options: ReserveOptions = {},
   ): Promise<T> {
-    checkFunction("task.reserve()", body);
-    checkOptions("task.reserve", options, ["timeout"]);
-    const timeout = milliseconds("timeout", options.timeout);
-    const block = new HoldBlock(this.#log, wellFormed(name), limit, amount, timeout);
-    return block.run(() => body(block.hold));
+    return this.#log.attempt.loose.hand(async () => {
+      checkFunction("task.reserve()", body);
+      checkOptions("task.reserve", options, ["timeout"]);
+      const timeout = milliseconds("timeout", options.timeout);
+      const block = new HoldBlock(this.#log, wellFormed(name), limit, amount, timeout);
+      return block.run(() => body(block.hold));
+    });
   }
 
   /**
@@ -379,15 +389,15 @@ export class Task {
   }
 
   /** `request` checks the call's arguments, and its errors reject the promise. */
-  async #wait<T, R>(
+  #wait<T, R>(
     options: Returns<R> & Abortable, read: (result: Result, how: Returns<R>) => T | Promise<T>,
     request: () => api.NewWait,
   ): Promise<T> {
-    return this.#log.wait(request(), {
+    return this.#log.attempt.loose.hand(async () => this.#log.wait(request(), {
       read: (result) => read(result, options),
       unchecked: options.returns && ((result) => read(result, {})),
       signal: options.signal,
-    });
+    }));
   }
 
   #signature(): { agent: string; trace?: string } {

@@ -42,7 +42,7 @@ test("what a validator computes is equal in all runs, and a constant is not stor
   assert.doesNotMatch(JSON.stringify(await mesh.task("defaults")), /a secret/);
 });
 
-test("a task stays on its worker for a timer", async (t) => {
+test("a short timer ends its wait, although the task is suspended early", async (t) => {
   const agent = agentAt(t, nodes.address());
   agent.skill("timer", QUICK, (hasSignal: boolean, task) => hasSignal
     ? task.waitEvent("wait", "none", { signal: AbortSignal.timeout(500) }).catch((x) => x.name)

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { AsyncResource } from "node:async_hooks";
 import { EventEmitter, once } from "node:events";
-import { createServer, type ServerResponse } from "node:http";
+import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -43,9 +43,10 @@ function waitsFor(id: string, name: string): Promise<unknown> {
   return eventually(async () => (await mesh.task(id)).waits.some((each) => each.name === name));
 }
 
-test("a task stays on its worker while it awaits other work beside a wait", async (t) => {
-  const [worked, emitter, held] = [gate(), new EventEmitter(), [] as ServerResponse[]];
-  const server = createServer((_, response) => held.push(response)).listen(0, "127.0.0.1");
+test("a handler that goes on after an early suspension wakes its task, which then stays", async (t) => {
+  const [worked, emitter] = [gate(), new EventEmitter()];
+  const server = createServer((_, response) => void worked.opened.then(() => response.end()));
+  server.listen(0, "127.0.0.1");
   t.after(() => server.close().closeAllConnections());
   await once(server, "listening");
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -72,16 +73,15 @@ test("a task stays on its worker while it awaits other work beside a wait", asyn
   }
   const ids = Object.keys(handlers);
   await serve(agentAt(t, nodes.address(), "a"), handlers);
-  for (const id of ids) await waitsFor(id, "reply");
-  await eventually(() => held.length === 3);
-  for (const response of held) response.end();
+  for (const id of ids) await suspended(mesh, id);
   worked.open();
-  emitter.emit("done");
+  const ticks = setInterval(() => emitter.emit("done"), 50); // each run starts the work again
+  t.after(() => clearInterval(ticks));
   await mesh.set("worked", true);
   for (const id of ids) await assert.doesNotReject(mesh.result(id, { timeout: "60s" }), id);
 });
 
-test("a task is suspended when its other work has ended or lost a race", async (t) => {
+test("a task that only waits is suspended, however its handler awaits the wait", async (t) => {
   const server = createServer((_, response) => response.end("ok")).listen(0, "127.0.0.1");
   t.after(() => server.close().closeAllConnections());
   await once(server, "listening");
@@ -90,9 +90,8 @@ test("a task is suspended when its other work has ended or lost a race", async (
     read: (_, wait) => Promise.all([wait("go"), fetch(url).then((x) => x.text()), mesh.get("a")]),
     lost: (_, wait) => Promise.race([sleep(1), new Promise(String)]).then(() => wait("go")),
     block: (task, wait) => task.lock("lock", "a", () => task.emit(1).then(() => wait("go"))),
-    compiled: (_, wait) => (function __awaiter() {
-      return new Promise((done) => void wait("go").then(done));
-    })(),
+    wrapped: (_, wait) => new Promise((done) => void wait("go").then(done)),
+    timer: (_, wait) => fetch(url, { signal: AbortSignal.timeout(1e6) }).then(() => wait("go")),
     generator: async (_, wait) => {
       for await (const event of (async function* () { yield await wait("go"); })()) return event;
     },
@@ -124,19 +123,22 @@ test("a task whose race has dropped an event does not wait for it again", async 
     sleep: (task, wait) => Promise.race([wait("first"), task.sleep("limit", 1)]),
     timer: (_, wait) => Promise.race([wait("first"), sleep(1)]),
     signal: (task, wait) => Promise.any([wait("first", task.signal), task.step("fast", String)]),
+    derived: (_, wait) => Promise.race([wait("first").then((event) => event?.data), sleep(1)]),
     wrapped: (_, wait) => Promise.race([(async () => (await wait("first"))?.data)(), sleep(1)]),
     parsed: (_, wait) => Promise.race([sleep(1), (async () => {
       const event = await wait("first");
       return await Promise.resolve(event?.data);
     })()]),
     nested: (task, wait) =>
-      Promise.race([Promise.all([wait("first"), task.sleep("day", "1d")]), 1]),
+      Promise.race([Promise.all([wait("first"), task.sleep("day", "1d")]), sleep(1)]),
     manual: (_, wait) =>
       new Promise((done) => void [sleep(1).then(done), wait("first").then(done)]),
   };
   const handlers: Handlers = {};
   for (const [name, race] of Object.entries(races)) {
     handlers[`open ${name}`] = (task, wait) => race(task, wait).then(() => wait("second"));
+    // A loser that has ended is known only if the race has got its promise.
+    if (!["sleep", "timer", "signal", "derived"].includes(name)) continue;
     handlers[`ended ${name}`] = async (task, wait) => {
       await race(task, wait);
       await task.step("ask", () => publish(task.key));

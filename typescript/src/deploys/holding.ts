@@ -11,14 +11,15 @@
 
 import { cut, reasonOf } from "../errors.js";
 import type { AdmitReport, Divergence, RecordedCall, TaskStepKind } from "../generated/routes.js";
+import { performance } from "../host.js";
 import type { Scope } from "../scope.js";
 import type { StepLog } from "../steps/step_log.js";
 import { pause } from "../timing.js";
 import { differenceOf, type Mark, type Wanted } from "./marks.js";
 
 const LOOK = 10;
-const QUIET = 250;
-const OUTSIDE_WITHIN = 60_000; // for a branch that awaits a timer or I/O
+const QUIET = 1000; // for changed code to reach a record whose calls were made one at a time
+const ASK_AGAIN = 250;
 const STEPS_WITHIN = 300_000; // for running steps to end; one of them may wait for the held call
 const NAMES_MAX = 1000; // in one request
 
@@ -145,7 +146,7 @@ export class Holding {
     const { attempt, attempt: { delivery } } = this.log;
     this.#isDeciding = true;
     try {
-      for (let [progress, since] = [NaN, 0]; this.#held.size && !delivery.isOver;) {
+      for (let [progress, since, next] = [NaN, 0, 0]; this.#held.size && !delivery.isOver;) {
         await pause(LOOK);
         for (const each of this.#held) {
           if (!each.call.differs && this.#mayBegin(each.scope)) this.#release(each);
@@ -153,11 +154,11 @@ export class Holding {
         const now = performance.now();
         if (progress !== this.#progress || delivery.isActive) since = now;
         progress = this.#progress;
-        const isSettled = now - since >= this.#patience(since);
+        const isSettled = now >= next && now - since >= this.#patience(since);
         const held = this.#toAsk(isSettled);
         if (!held.length) continue;
         await this.#admit(held, isSettled);
-        if (isSettled) progress = NaN;
+        if (isSettled) next = performance.now() + ASK_AGAIN;
       }
     } catch (error) {
       const reason = cut(`a held call cannot be admitted: ${reasonOf(error)}`);
@@ -180,9 +181,12 @@ export class Holding {
 
   /** The time without progress after which the other branches have settled. */
   #patience(since: number): number {
-    const { endsAt, loose } = this.log.attempt;
+    const { choices, endsAt, suspension, worker } = this.log.attempt;
     if (this.#hasWorkingSteps()) return STEPS_WITHIN;
-    return loose.keepRun ? Math.min(OUTSIDE_WITHIN, (endsAt - since) / 2) : QUIET;
+    // Nothing shows a branch that works outside steps, so the record says whether one is likely.
+    const hasBranches = choices.all.some((each) => each.concurrent) ||
+      [...this.#left.values()].some((each) => each.build === worker.build.digest);
+    return Math.min(hasBranches ? suspension.outsideWithin : QUIET, (endsAt - since) / 2);
   }
 
   async #admit(held: Held[], isSettled: boolean): Promise<void> {

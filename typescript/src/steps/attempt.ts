@@ -11,6 +11,7 @@
 import type { Build } from "../deploys/build.js";
 import { cut, errorOf, isPassing, NoQuorum, TimedOut, Unknown } from "../errors.js";
 import type { Assignment, BeginReport } from "../generated/routes.js";
+import { performance, wallClock } from "../host.js";
 import type { Fields } from "../options.js";
 import { causeHeader, type Scope, scopeOf } from "../scope.js";
 import { after, LAST_PAUSE, pause, Turns } from "../timing.js";
@@ -25,16 +26,11 @@ import { RunLocks } from "./locks.js";
 import { LooseEnds } from "./loose_ends.js";
 import { RunOutput } from "./output.js";
 import type { ErrorClasses } from "./stored_errors.js";
+import { Suspension } from "./suspension.js";
 
 const LIMIT_MARGIN = 5000; // that a suspension gets before the run limit, or half of a short one
 const SUSPENDED_WAITS_MAX = 256; // more may not fit the task's record
 const SLEEP_MAX = 366 * 86_400_000;
-// Further waiting runs of a skill are suspended early, because each has a connection.
-const LENT_MAX = 64;
-// Runs may only seem busy, as with a queue of their own subtasks, and must not fill the node. So
-// further ones are handed over after a while. The earlier ones stay, and can finish their work.
-const BUSY_MAX = 128;
-const BUSY_FOR = 5000;
 const CALLS_MAX = 32; // concurrent requests of a run
 const NAMES_MAX = 1000; // in one request
 const BEGIN_BYTES = 256 * 1024;
@@ -67,6 +63,7 @@ export class Attempt {
   readonly delivery: Delivery;
   readonly locks = new RunLocks(this);
   readonly loose = new LooseEnds(this);
+  readonly suspension: Suspension;
   readonly scope: Scope;
   /** When the run limit ends, on the clock of performance.now(). */
   readonly endsAt: number;
@@ -98,7 +95,6 @@ export class Attempt {
   readonly #suspendBy: number;
   #confirmed: number;
   #idleSince = 0;
-  #yieldAt = Infinity;
   #cancelTimer?: () => void;
   #isReturning = false;
 
@@ -108,6 +104,7 @@ export class Attempt {
     this.epoch = assignment.epoch;
     this.choices = new Choices(assignment);
     this.delivery = new Delivery(this, this.choices);
+    this.suspension = new Suspension(this);
     this.scope = { ...scopeOf(`task ${assignment.id}`, assignment.traceparent), attempt: this };
     this.endsAt = performance.now() + limit;
     this.#suspendBy = this.endsAt - Math.min(LIMIT_MARGIN, limit / 2);
@@ -144,7 +141,7 @@ export class Attempt {
     this.delivery.changed.notify();
   }
 
-  /** From now on, the run is suspended as soon as it only waits, or calls another step. */
+  /** From now on, the run is handed over as soon as it only waits, or calls another step. */
   hurry(): void {
     this.isDraining = true;
     this.delivery.poke();
@@ -223,13 +220,13 @@ export class Attempt {
 
   /** Whether the mesh has confirmed the run so recently that a step needs no /begin. */
   isCurrent(): boolean {
-    const age = Date.now() - this.#confirmed; // this clock also runs while a machine sleeps
+    const age = wallClock() - this.#confirmed; // this clock also runs while a machine sleeps
     return age >= 0 && age < CURRENT_FOR && !this.isDraining && !this.locks.lackLease;
   }
 
   /** Whether further steps are left to another worker. */
   handsOver(): boolean {
-    return this.isDraining && this.#maySuspend(false);
+    return this.isDraining && this.#maySuspend();
   }
 
   /** Passes each call to Delivery.begun() or Delivery.ended(). */
@@ -237,9 +234,9 @@ export class Attempt {
     const { delivery } = this;
     const wait = calls[0]?.fields;
     const nap = wait?.kind === "sleep" ? (wait.duration_ms ?? 0) : 0;
-    const isAlone = delivery.open.size === 1 && !delivery.running.size && !this.#suspendAfter;
-    if (nap > 0 && nap <= SLEEP_MAX && isAlone && this.#maySuspend()) {
-      return this.#suspend({ wait });
+    const isNap = nap > 0 && nap <= SLEEP_MAX && delivery.open.size === 1 && !delivery.running.size;
+    if (wait && isNap && !this.isDraining && !this.suspension.patience && this.#maySuspend()) {
+      return this.suspension.begin([wait.name], { wait }, true);
     }
     const steps = calls.filter((call) => call.kind === "step");
     if (steps.length && this.locks.lackLease) {
@@ -335,7 +332,7 @@ export class Attempt {
     while (!delivery.isOver && !transport.isClosed && !signal?.aborted) {
       if (hasChoices && this.output) await this.output.flush();
       this.isSaving ||= action === "save" && this.output !== undefined;
-      const [epoch, sentAt] = [this.epoch, Date.now()];
+      const [epoch, sentAt] = [this.epoch, wallClock()];
       const batch = hasChoices ? choices.batch() : undefined;
       const now = batch?.hasMore ? "begin" : action;
       const body = { ...(batch?.hasMore ? {} : fields), ...batch?.fields, epoch };
@@ -371,40 +368,39 @@ export class Attempt {
   rest(): void {
     const { fresh, handovers, listening, running } = this.delivery;
     this.#cancelTimer?.();
-    if (!running.size && (fresh.size || handovers) && this.handsOver()) return this.#suspend({});
+    if (!running.size && (fresh.size || handovers) && this.handsOver()) return this.#handOver();
     if (!running.size && (listening.size || this.#isReturning)) this.#idle();
     if (!this.stopped) this.#listener.update(this.isLent && !this.#isReturning);
   }
 
-  get #suspendAfter(): number {
-    return this.isDraining ? 0 : this.worker.suspendAfter;
-  }
-
   #idle(): void {
-    const { slots } = this.worker;
+    const { delivery, suspension } = this;
     const now = performance.now();
     if (!this.isLent) {
       this.#idleSince = now;
-      slots.lend(this);
-      this.#yieldAt = slots.lent > BUSY_MAX ? now + BUSY_FOR : Infinity;
+      this.worker.slots.lend(this);
     }
-    const names = this.#isReturning ? undefined : [...this.delivery.listening.keys()];
-    if (names && names.length > SUSPENDED_WAITS_MAX) return;
-    const patience = slots.lent > LENT_MAX ? 0 : this.#suspendAfter;
-    const left = Math.min(this.#idleSince + patience, this.#suspendBy) - now;
-    const mustYield = now > this.#yieldAt && slots.lent > BUSY_MAX && !this.loose.hasTimer;
-    if (left <= 0 && this.#maySuspend(Boolean(names))) this.#suspend({ names });
-    else if ((this.isDraining || mustYield) && this.#maySuspend(false)) this.#suspend({});
-    else this.#cancelTimer = after(left > 0 ? left : PINNED_LOOK, () => this.delivery.poke());
+    const names = [...delivery.listening.keys()];
+    if (!this.#isReturning && names.length > SUSPENDED_WAITS_MAX) return;
+    // A worker that drains could not wake the task, and the next one has time for its other work.
+    if (this.handsOver()) return this.#handOver();
+    const leftOf = (ms: number): number => Math.min(this.#idleSince + ms, this.#suspendBy) - now;
+    const left = leftOf(suspension.patience);
+    if (left <= 0 && this.#maySuspend()) {
+      if (this.#isReturning) return this.#handOver();
+      // Otherwise an outcome waits for the rival that has won its race.
+      if (!delivery.isActive) {
+        return suspension.begin(names, { names }, leftOf(suspension.outsideWithin) > 0);
+      }
+    }
+    this.#cancelTimer = after(left > 0 ? left : PINNED_LOOK, () => delivery.poke());
   }
 
-  /** A task that is only handed over runs again at once, so it loses no timer. */
-  #maySuspend(onWaits = true): boolean {
-    if (onWaits && this.loose.keepRun) return false;
+  #maySuspend(): boolean {
     return !(this.pins || this.offers || this.delivery.dormant.size);
   }
 
-  #suspend(fields: Report["fields"]): void {
-    this.stop("suspended", { action: "suspend", fields });
+  #handOver(): void {
+    this.stop("suspended", { action: "suspend", fields: {} });
   }
 }

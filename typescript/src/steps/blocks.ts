@@ -10,8 +10,9 @@
 
 import { AmountInvalid, IdDiffers, Invalid, TimedOut } from "../errors.js";
 import type { NewWait } from "../generated/routes.js";
+import { setImmediate } from "../host.js";
 import type { Fields } from "../options.js";
-import { type Guard, type Scope, scopes } from "../scope.js";
+import { type Guard, runIn, type Scope } from "../scope.js";
 import { onAbort, Turns } from "../timing.js";
 import { shellWord } from "./failures.js";
 import type { StepLog } from "./step_log.js";
@@ -69,7 +70,7 @@ abstract class Block implements Guard {
     this.#passOpenings();
     let hasThrown = true;
     try {
-      const value = await scopes.run({ ...scope, guards: [...(scope.guards ?? []), this] }, body);
+      const value = await runIn({ ...scope, guards: [...(scope.guards ?? []), this] }, body);
       hasThrown = false;
       return value;
     } finally {
@@ -185,11 +186,7 @@ export class LockBlock extends Block {
   /** The function must not run beside the branch that has won a race against the lock. */
   hold<T>(body: (lock: HeldLock) => T | PromiseLike<T>): Promise<T> {
     const { log, log: { attempt: { loose } }, limits: { signal }, request: { name }, scope } = this;
-    const result: Promise<T> = this.run<T>(() => {
-      const isAbandoned = loose.enterLock(name, result, signal);
-      return isAbandoned ? log.freeze(scope) : body(this.lock);
-    });
-    return result;
+    return this.run(() => (loose.enterLock(name, signal) ? log.freeze(scope) : body(this.lock)));
   }
 
   /** The timeout is a sleep of the task, so it outlasts the run. */

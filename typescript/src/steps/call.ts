@@ -2,6 +2,7 @@
 
 import type { Mark } from "../deploys/marks.js";
 import type { NewWait, TaskChoice, TaskStep, TaskStepKind } from "../generated/routes.js";
+import { performance } from "../host.js";
 
 /** The result of a step, or how a wait has ended. */
 export type Result = Pick<TaskStep, "name" | "kind"> & Partial<TaskStep>;

@@ -11,10 +11,10 @@
 //   I1  The handler settles between any two deliveries, and before a call begins.
 //   I2  Nothing is delivered while calls begin, because one of them may have ended earlier.
 //   I3  A step's function starts only with a slot, and after all urgent choices are stored.
-//   I4  The delivery waits for a call that the handler has not made only while that is busy.
+//   I4  The delivery waits for a call that the handler has not made only if that has won a race.
 
 import { runningSteps } from "../client/session.js";
-import { scopes } from "../scope.js";
+import { setImmediate, wallClock } from "../host.js";
 import { after, Condition, pause } from "../timing.js";
 import type { Attempt } from "./attempt.js";
 import type { Call, Result } from "./call.js";
@@ -97,7 +97,7 @@ export class Delivery {
 
   /** The function of a step has ended. Later outcomes wait until its result is stored. */
   returned(call: Call): void {
-    insert(this.#outcomes, Date.now(), call);
+    insert(this.#outcomes, wallClock(), call);
   }
 
   ended(call: Call, outcome: Result | Error): void {
@@ -105,7 +105,7 @@ export class Delivery {
     this.listening.delete(call.name);
     call.outcome = outcome;
     const at = outcome instanceof Error ? 0 : (outcome.at_ms ?? 0);
-    insert(this.#outcomes, at || Date.now(), call);
+    insert(this.#outcomes, at || wallClock(), call);
     this.poke();
   }
 
@@ -151,7 +151,7 @@ export class Delivery {
   poke(): void {
     if (this.#isSettling || this.isOver) return;
     this.#isSettling = true;
-    scopes.run(this.attempt.scope, setImmediate, this.#settle); // not as work of the handler
+    setImmediate(this.#settle);
   }
 
   readonly #settle = (): void => {

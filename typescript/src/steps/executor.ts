@@ -5,8 +5,9 @@ import {
   CallChanged, Invalid, isSignal, reasonOf, StarlingError, StepFailed, StepsFull, TimedOut,
   ValueTooLong,
 } from "../errors.js";
+import { performance } from "../host.js";
 import { validated } from "../options.js";
-import { type Scope, scopes, type StepScope } from "../scope.js";
+import { runIn, type Scope, type StepScope } from "../scope.js";
 import { after } from "../timing.js";
 import { decode, encode } from "../values.js";
 import { type Call, type Result, RunOver } from "./call.js";
@@ -87,8 +88,8 @@ export class Executor {
     call.isInFunction = true;
     runningSteps.add(call);
     try {
-      const scope = { ...outer, source: key, offers: new Map(), step, promises: undefined };
-      const value = await scopes.run(scope, run, context);
+      const scope = { ...outer, source: key, offers: new Map(), step };
+      const value = await runIn(scope, () => run(context));
       if (!call.aborted) endsAt = 0;
       return value;
     } finally {

@@ -1,33 +1,33 @@
-// What a handler starts and does not await at once: calls, timers and promises that fail.
+// What a handler starts and does not await at once: calls, and promises that fail.
 //
 // JavaScript has no scope that owns a promise, so a run watches for these itself.
 //
 // Invariants:
-//   I1  A run is not suspended while its handler waits for something that a replay would not find.
+//   I1  A recorded outcome does not win a race that it has lost to a timer or to I/O.
 //   I2  A rejection in a handler never ends the process. If nothing handles it, it fails the run.
 //   I3  No call is dropped, and no event is taken from a later wait, without a message.
 //   I4  No task ends as done after the block of a lock that has lost a race unaborted.
+//
+// The races of I1, I3 and I4 are those that the promise of a call can see (handed.ts).
 
-import { createHook } from "node:async_hooks";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Event } from "../client/events.js";
 import { cut, Reject } from "../errors.js";
 import type { NewWait } from "../generated/routes.js";
-import { type Scope, scopes } from "../scope.js";
+import { nextTick, setImmediate, shared } from "../host.js";
+import { scopes } from "../scope.js";
 import { encode } from "../values.js";
 import { stackOf } from "../workers/serving.js";
 import type { Attempt } from "./attempt.js";
 import type { Call } from "./call.js";
 import { shellWord } from "./failures.js";
-import { type Link, linkOf, Promises, watchPromises } from "./promises.js";
+import { Handed, type Race } from "./handed.js";
 
-const IO_WITHIN = 60_000; // of a run; I/O that wins a race again may also never end
+const RIVAL_WITHIN = 60_000; // of a run; I/O that has won a race may never end in a later one
 const OWN_MODE = /--unhandled-rejections[= ](warn|none)/;
 
-/** The members of a timer of Node.js that say whether it will fire once more. */
-interface Timer {
-  _destroyed?: boolean;
-  _repeat?: number | null;
+/** The promise that the handler has for a call. It exists as soon as the call has been made. */
+interface Handle {
+  promise?: Handed<unknown>;
 }
 
 /** A call of the handler. */
@@ -38,27 +38,27 @@ interface Made {
   ended: number;
   /** Equal for the waits that the handler starts together. */
   turn: number;
-  link: Link;
+  handle: Handle;
 }
 
-const unhandled = new WeakMap<object, () => void>(); // forgets the rejection of a promise
-let isWatching = false;
+/** A lock whose function has begun. */
+interface Entered {
+  name: string;
+  handle?: Handle;
+  signal?: AbortSignal;
+}
 
-/** Node.js runs both the hook and the listener in the scope of the code that they concern. */
-export function watchHandlers(): void {
-  if (isWatching) return;
-  isWatching = true;
-  watchPromises();
-  createHook({
-    init(_id, type, _trigger, timer) {
-      const scope = type === "Timeout" ? scopes.getStore() : undefined;
-      if (scope?.promises && !scope.step) scope.attempt?.loose.addTimer(timer);
-    },
-  }).enable();
-  process.on("rejectionHandled", (promise) => unhandled.get(promise)?.());
+const handledLate = shared("handledLate", () => new WeakSet<object>());
+
+/** Node.js runs the listener in the scope of the code that has made the promise. */
+export function watchRejections(): void {
+  const watched = shared("watchedProcesses", () => new WeakSet<object>());
+  if (watched.has(process)) return;
+  watched.add(process);
+  process.on("rejectionHandled", (promise) => handledLate.add(promise));
   process.on("unhandledRejection", (error, promise) => {
     const attempt = scopes.getStore()?.attempt;
-    if (attempt) return attempt.loose.addRejection(promise, error);
+    if (attempt) return attempt.loose.addRejection(error, () => handledLate.has(promise));
     // Without this listener, Node.js would end the process.
     const mayEnd = !OWN_MODE.test(`${process.execArgv.join(" ")} ${process.env.NODE_OPTIONS}`);
     if (mayEnd && process.listenerCount("unhandledRejection") === 1) throw error;
@@ -66,63 +66,72 @@ export function watchHandlers(): void {
 }
 
 export class LooseEnds {
-  readonly promises = new Promises();
+  /** How many calls the handler has made. */
+  calls = 0;
   readonly #made = new Set<Made>(); // whose promises have not settled
+  readonly #handles = new Map<string, Handle>(); // of the latest call under each name
   readonly #taken: [Made, Event][] = [];
-  readonly #locks: { name: string; result: object; signal?: AbortSignal }[] = []; // entered ones
-  readonly #rejections = new Map<object, unknown>();
-  #timers: Timer[] = [];
+  readonly #locks: Entered[] = [];
+  readonly #rejections: { error: unknown; isHandled: () => boolean }[] = [];
+  #handing?: Handle;
   #ended = 0;
   #turn = 0;
 
   constructor(private readonly attempt: Attempt) {}
 
-  /** I1 */
-  get keepRun(): boolean {
-    return this.promises.areBusy || this.hasTimer;
-  }
-
-  addTimer(timer: object): void {
-    this.#timers = [...this.#timers.filter((each) => !each._destroyed), timer];
+  /** An open wait whose signal is a timer. Without this mark, the timer shows when it fires. */
+  get limitedWait(): string | undefined {
+    const isTimeout = (signal: AbortSignal): boolean => Object.getOwnPropertySymbols(signal)
+      .some((key) => key.description === "kTimeout" && Reflect.get(signal, key) === true);
+    return [...this.#made].find(({ fields, signal }) => fields.kind && signal && isTimeout(signal))
+      ?.fields.name;
   }
 
   /** I2 */
-  addRejection(promise: object, error: unknown): void {
+  addRejection(error: unknown, isHandled: () => boolean): void {
+    if (isHandled()) return;
     if (this.attempt.delivery.isOver) this.attempt.warn(`nothing has handled ${stackOf(error)}`);
-    this.#rejections.set(promise, error);
-    unhandled.set(promise, () => this.#rejections.delete(promise));
+    this.#rejections.push({ error, isHandled });
   }
 
-  /** Makes a call of the handler, whose own promises and timers are not watched. */
-  make<T>(fields: Made["fields"], scope: Scope, work: () => Promise<T>, signal?: AbortSignal) {
-    const promise = scopes.run({ ...scope, promises: undefined }, async () => {
-      try {
-        const value = await work();
-        if (fields.kind === "event" && value) this.#taken.push([made, value as unknown as Event]);
-        return value;
-      } finally {
-        this.#made.delete(made);
-        this.#ended++;
-      }
-    });
-    const link = this.promises.addCall(promise);
-    const made = { fields, signal, link, ended: this.#ended, turn: this.#turn };
-    this.#made.add(made);
-    if (fields.kind !== "event") return promise;
-    process.nextTick(() => this.#turn++);
-    // Most steps have no race of events, and watching would slow their work.
-    if (scope.step) scope.promises = this.promises;
+  /** Gives the handler the promise of a method of its task, which makes a call at once. */
+  hand<T>(method: () => Promise<T>): Promise<T> {
+    const handle: Handle = (this.#handing = {});
+    if (!scopes.getStore()?.step) this.calls++;
+    const promise = new Handed(method(), this);
+    [handle.promise, this.#handing] = [promise, undefined];
     return promise;
   }
 
-  /** I4. `result` is the promise of the block. Returns whether the task was refused. */
-  enterLock(name: string, result: object, signal?: AbortSignal): boolean {
-    this.#locks.push({ name, result, signal });
-    return this.#refuseLost(this.#locks.slice(-1));
+  /** Makes a call, or a further try of it. */
+  async make<T>(fields: Made["fields"], work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    const handle = this.#handing ?? this.#handles.get(fields.name) ?? {};
+    const made = { fields, signal, handle, ended: this.#ended, turn: this.#turn };
+    this.#handles.set(fields.name, handle);
+    this.#made.add(made);
+    if (fields.kind === "event") nextTick(() => this.#turn++);
+    try {
+      const value = await work();
+      if (fields.kind === "event" && value) this.#taken.push([made, value as unknown as Event]);
+      return value;
+    } finally {
+      this.#made.delete(made);
+      this.#ended++;
+    }
   }
 
-  #refuseLost(locks = this.#locks): boolean {
-    const { name } = locks.find((x) => !x.signal?.aborted && linkOf(x.result)?.isLost()) ?? {};
+  /** I4. Returns whether the task was refused. */
+  enterLock(name: string, signal?: AbortSignal): boolean {
+    this.#locks.push({ name, handle: this.#handles.get(name), signal });
+    // A rival that is no call wins unseen, and then the handler goes on to other calls.
+    const isDoubtful = (race: Race): boolean =>
+      !signal && race.members === 1 && race.since < this.calls;
+    return this.#refuseLost(this.#locks.slice(-1), isDoubtful);
+  }
+
+  #refuseLost(locks: Entered[], isDoubtful: (race: Race) => boolean): boolean {
+    const { name } =
+      locks.find((x) => !x.signal?.aborted && x.handle?.promise?.isLost(isDoubtful)) ?? {};
     if (name === undefined) return false;
     this.attempt.refuse(name, `the lock "${name}" has lost a race, and was not given up; pass it ` +
       `a timeout, or abort its signal, and requeue the task with --from-step ${shellWord(name)}`);
@@ -131,9 +140,11 @@ export class LooseEnds {
 
   /** I2 to I4, for a handler that has returned. The calls that are open will be cancelled. */
   async checkReturn(): Promise<void> {
-    if (this.#rejections.size) await nextTurn(); // Node.js tells late of one that was handled
-    for (const error of this.#rejections.values()) throw error;
-    if (this.#refuseLost()) return;
+    if (this.attempt.stopped) return;
+    // Node.js tells late of one that was handled.
+    if (this.#rejections.length) await new Promise((next) => setImmediate(next));
+    for (const { error, isHandled } of this.#rejections) if (!isHandled()) throw error;
+    if (this.#refuseLost(this.#locks, () => true)) return;
     const left = [...this.#made].filter((x) => !x.signal?.aborted && x.fields.kind !== "sleep");
     if (!left.length) return;
     const names = cut(encode(left.map((each) => each.fields.name)), 128);
@@ -143,29 +154,26 @@ export class LooseEnds {
     this.attempt.warn(`the handler has returned before ${names}, which is cancelled`);
   }
 
-  /** A recorded outcome must not win the race that it has lost to a timer or to I/O. */
-  hasLostBefore({ name, kind }: Call): boolean {
-    const { age, choices } = this.attempt;
-    if (!choices.earlier.has(name) || !this.keepRun) return false;
-    const { link, signal } = [...this.#made].find((each) => each.fields.name === name) ?? {};
-    // The link does not show a race around an async function, and I3 needs that for an event.
-    if (!link?.isInRace() && (kind !== "event" || signal)) return false;
-    return (this.hasTimer || age < IO_WITHIN) && choices.wasOvertaken(name);
+  /** I1. The rival has to win again first, which the handler shows by its next call. */
+  hasLostBefore({ name }: Call): boolean {
+    const { age, choices, suspension } = this.attempt;
+    if (!choices.earlier.has(name) || !this.#handles.get(name)?.promise?.isInRace) return false;
+    return age < Math.max(RIVAL_WITHIN, suspension.outsideWithin) && choices.wasOvertaken(name);
   }
 
   /** I3. The loser of a race stays open unless its signal is aborted. */
   checkRivals(): void {
     const { choices, delivery } = this.attempt;
-    for (const { fields: { name, types, subject, since_ms }, turn, link } of this.#made) {
-      if (!types || delivery.open.get(name)?.choice || link.isLost()) continue;
+    for (const { fields: { name, types, subject, since_ms }, turn, handle } of this.#made) {
+      if (!types || delivery.open.get(name)?.choice || isLost(handle)) continue;
       const fits = (type: string, about = subject): boolean =>
         types.includes(type) && (subject ?? about) === about;
       const [loser] = this.#taken.find(([made, event]) =>
         made.fields.name !== name && fits(event.type, event.subject) &&
-        event.time >= String(since_ms ?? "") && made.link.isLost()) ?? [];
+        event.time >= String(since_ms ?? "") && isLost(made.handle)) ?? [];
       const rival = loser ?? [...this.#made].find(({ fields, ...made }) =>
         fields.types?.some((type) => fits(type, fields.subject)) && !choices.earlier.has(name) &&
-        ((made.turn < turn && !made.signal) || made.link.isLost()));
+        ((made.turn < turn && !made.signal) || isLost(made.handle)));
       if (!rival) continue;
       const old = rival.fields.name;
       const deed = loser ? "has lost a race, and then taken" : "may take";
@@ -173,8 +181,8 @@ export class LooseEnds {
         `its signal after the race, and requeue the task with --from-step ${shellWord(old)}`);
     }
   }
+}
 
-  get hasTimer(): boolean {
-    return this.#timers.some((each) => !each._destroyed && !each._repeat);
-  }
+function isLost({ promise }: Handle): boolean {
+  return promise?.isLost() === true;
 }

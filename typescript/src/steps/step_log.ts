@@ -7,9 +7,10 @@
 //       the enclosing step has failed.
 //   I3  A stopped run makes no choice, and none of its calls settles.
 
+import { AsyncResource } from "node:async_hooks";
 import { isDeepStrictEqual } from "node:util";
 import { Holding } from "../deploys/holding.js";
-import { markOf, type Wanted } from "../deploys/marks.js";
+import { markOf, markOfStep, type Wanted } from "../deploys/marks.js";
 import {
   cut, isSignal, NeedsKey, reasonOf, StepMalformed, StepRepeated, ValueMismatch,
 } from "../errors.js";
@@ -17,7 +18,7 @@ import type { Assignment, NewWait, TaskChoice } from "../generated/routes.js";
 import { type Schema, validated } from "../options.js";
 import { type Scope, scopes } from "../scope.js";
 import { never, onAbort, pause, Turns } from "../timing.js";
-import { asStored, encode } from "../values.js";
+import { asStored, copyOf, encode } from "../values.js";
 import type { Attempt } from "./attempt.js";
 import { Call, type Result, RunOver } from "./call.js";
 import { type ChoiceFields, firstFitting } from "./choices.js";
@@ -62,7 +63,7 @@ export class StepLog {
     const { steps = [], saved } = attempt.assignment;
     this.recorded = new Map(steps.map((step) => [step.name, step]));
     this.saved = saved ?? undefined;
-    this.#saves = [structuredClone(saved ?? null)];
+    this.#saves = [copyOf(saved ?? null)];
     this.holding = new Holding(this);
   }
 
@@ -91,12 +92,15 @@ export class StepLog {
   step<T>(name: string, run: StepFunction<unknown>, options: Try<T>): Promise<T> {
     const { scope } = this;
     const { returns, signal, repeatable } = options;
-    const mark = repeatable === undefined ? {} : { repeatable };
+    const mark = markOfStep(run, repeatable);
+    // The delivery starts the function, which must see the caller's other AsyncLocalStorages too.
+    const caller = new AsyncResource("starling.step");
     const read = ({ value }: Result) => validated(returns, value, `the result of "${name}"`);
-    return this.attempt.loose.make({ name }, scope, async () => {
+    return this.attempt.loose.make({ name }, async () => {
       const call = await this.#admit({ name, kind: "step", mark }, scope, signal);
       call.retries = options.retries === true;
-      call.start = () => void this.executor.execute(call, run, scope, options);
+      call.start = () =>
+        void caller.runInAsyncScope(() => this.executor.execute(call, run, scope, options));
       await this.#outcomeOf(call, scope, signal);
       if (!call.hasRun && !(call.outcome instanceof Error)) this.attempt.output?.replayed(call);
       const unchecked = returns && ((result: Result) => result.value);
@@ -107,7 +111,7 @@ export class StepLog {
   wait<T>(fields: NewWait, waiting: Waiting<T>): Promise<T> {
     const { read, signal, scope = this.scope } = waiting;
     const request = asStored(fields) as NewWait;
-    return this.attempt.loose.make(request, scope, async () => {
+    return this.attempt.loose.make(request, async () => {
       const call = await this.#admit({ ...request, mark: markOf(request) }, scope, signal);
       const { name } = call;
       call.fields = { ...request, name };
@@ -134,7 +138,7 @@ export class StepLog {
     await this.unlessOver(scope, this.#saving.run(async () => {
       this.#saves.push(value);
       await attempt.store("save", { value });
-      [this.saved, this.#saves] = [structuredClone(value) ?? undefined, [value]];
+      [this.saved, this.#saves] = [copyOf(value) ?? undefined, [value]];
       attempt.output?.forgetSaved();
     }).finally(() => {
       attempt.isSaving = false;
@@ -256,6 +260,7 @@ export class StepLog {
     const { choices, delivery } = this.attempt;
     const what = `the ${wanted.kind === "step" ? "step" : "wait"} "${wanted.name}"`;
     checkName(wanted.name);
+    if (!scope.step) this.attempt.suspension.onCall(wanted.name);
     await this.check(what, scope);
     signal?.throwIfAborted();
     const name = await this.holding.follow(wanted, scope);
@@ -330,7 +335,10 @@ export class StepLog {
     if (this.attempt.delivery.isOver) this.attempt.freeze(call.inside);
     else open();
     if (!signal) return delivered;
-    return delivered.finally(onAbort(signal, () => this.abandon(call, signal.reason)));
+    return delivered.finally(onAbort(signal, () => {
+      this.attempt.suspension.onAbort();
+      this.abandon(call, signal.reason);
+    }));
   }
 
   #keepPending(call: Call, choice: TaskChoice, scope: Scope): void {
@@ -375,7 +383,7 @@ export class StepLog {
     }
     this.recorded.set(name, outcome);
     // The handler may change the value, and another try of the enclosing step gets it again.
-    const own = call.inside ? { ...outcome, value: structuredClone(outcome.value) } : outcome;
+    const own = call.inside ? { ...outcome, value: copyOf(outcome.value) } : outcome;
     let value: T;
     try {
       value = await delivery.blocked(async () => read(own));
@@ -451,9 +459,8 @@ async function passGuards(scope: Scope, { name, kind }: Omit<Wanted, "mark">): P
 
 export function checkName(name: unknown, most = 256): void {
   if (typeof name !== "string") throw new TypeError("the name of a step or wait must be a string");
-  const [size, isCut] = [Buffer.byteLength(name), /\p{Surrogate}/u.test(name)];
-  if (size > 0 && size <= most && !isCut) return;
-  const fault = isCut ? "it has half of a surrogate pair" : `${size} bytes, expected 1 to ${most}`;
-  const message = `invalid step name "${cut(name, 60)}": ${fault}`;
+  const size = Buffer.byteLength(name);
+  if (size > 0 && size <= most) return;
+  const message = `invalid step name "${cut(name, 60)}": ${size} bytes, expected 1 to ${most}`;
   throw new StepMalformed(message, { hint: "use a short name, such as turn-3" });
 }

@@ -7,6 +7,7 @@
 import {
   cut, Decline, errorClasses, Reject, Retry, StarlingError, withoutSecrets,
 } from "../errors.js";
+import { classNameOf } from "../host.js";
 import type { Fields } from "../options.js";
 import { decode, encode, isPlain } from "../values.js";
 
@@ -63,7 +64,7 @@ export function storedError(
     const { name = "Error", message = "", cause } = thrown as Partial<Error>;
     const known = Object.entries({ ...OWN, ...listed });
     const [kind] = prototypesOf(thrown).flatMap((base) =>
-      known.find(([, Kind]) => Kind.prototype === base)?.[0] ?? []);
+      known.find(([, Kind]) => Kind.prototype === base)?.[0] ?? classNameOf(base) ?? []);
     const parts: Parts = { kind, members: {}, symbols: symbolsOf(thrown) };
     const hasRoom = room > PARTS_BYTES / 8;
     if (cause instanceof Error && hasRoom) parts.cause = storedError(cause, listed, room / 4);

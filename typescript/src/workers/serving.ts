@@ -7,7 +7,7 @@ import {
   cut, isPassing, isSignal, reasonOf, Reject, Retry, ScopeMissing, ValueMismatch,
 } from "../errors.js";
 import { type Schema, validated } from "../options.js";
-import { type Scope, scopes } from "../scope.js";
+import { runIn, type Scope } from "../scope.js";
 import { after, Condition } from "../timing.js";
 
 const FAREWELL = 1000; // milliseconds that a stopping agent waits for a node that does not respond
@@ -108,7 +108,7 @@ export class Serving<E = never, J extends Pick<Job, "stop"> = Job> {
   /** Every way out of the handler becomes an outcome. */
   protected async outcomeOf(scope: Scope, handle: () => unknown): Promise<Outcome> {
     try {
-      return { end: "done", value: await scopes.run(scope, handle) };
+      return { end: "done", value: await runIn(scope, handle) };
     } catch (error) {
       const reason = reasonOf(error);
       if (error instanceof Retry) return { end: "retry", after: error.after, reason };

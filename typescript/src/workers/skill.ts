@@ -18,9 +18,10 @@ import { scopeOf, scopes } from "../scope.js";
 import { Attempt, type Report, type Worker } from "../steps/attempt.js";
 import type { Batch } from "../steps/choices.js";
 import { stabilized } from "../steps/computed.js";
-import { watchHandlers } from "../steps/loose_ends.js";
+import { watchRejections } from "../steps/loose_ends.js";
 import { StepLog } from "../steps/step_log.js";
 import type { ErrorClasses } from "../steps/stored_errors.js";
+import { SUSPEND_AFTER } from "../steps/suspension.js";
 import { Task } from "../task.js";
 import { pause } from "../timing.js";
 import { decode, digestOf, encode, isPlain, pathOf, queryOf } from "../values.js";
@@ -28,7 +29,6 @@ import { jsonSchemaOf } from "./json_schema.js";
 import { inputOf, Serving, stackOf, UnfitInput } from "./serving.js";
 import { Slots } from "./slots.js";
 
-const SUSPEND_AFTER = 10_000;
 const SCHEMA_MAX = 32 * 1024; // bytes; nodes refuse a longer one
 const REMEMBERED_MAX = 256; // results that came too late, in case their tasks come again
 const NO_RUN_LIMIT = 30 * 86_400_000; // the node sends this for a task without one
@@ -120,7 +120,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     };
     [this.#code, this.#identity] = [{ build: build.digest, labels }, identity];
     this.farewell = ["/v1/session/drain", { session: session.id }];
-    watchHandlers();
+    watchRejections();
   }
 
   override get isIdle(): boolean {
@@ -210,6 +210,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
       this.#late.delete(version);
       if (!report) return;
       const { counts, epoch } = await this.#report(run, report);
+      if (counts) attempt.suspension.onStored();
       // A result that is reported without a run would lack its output.
       if (!counts && report.action === "finish" && !attempt.output) this.#late.set(version, report);
       const [oldest = ""] = this.#late.keys();
@@ -239,12 +240,13 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
         try {
           const read = () => inputOf(this.options.input, assignment.payload);
           const input = await stabilized(log, "", assignment.payload, await read(), read);
-          const watched = { ...attempt.scope, promises: attempt.loose.promises };
-          const value = await scopes.run(watched, this.handler, input, new Task(log));
+          const value = await this.handler.call(undefined, input, new Task(log));
+          attempt.suspension.onEnd();
           await attempt.loose.checkReturn();
           await log.holding.checkReturn();
           end = { value };
         } catch (error) {
+          attempt.suspension.onEnd(error);
           end = { error };
         }
         delivery.changed.notify();
