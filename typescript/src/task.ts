@@ -367,6 +367,7 @@ export class Task {
    */
   async emit(data: unknown): Promise<void> {
     const { attempt, scope } = this.#log;
+    if (attempt.suspension.dropsChunk()) return;
     const stopped = this.#log.check("task.emit()", scope);
     if (stopped) await stopped;
     let step = scope.step?.call;

@@ -89,6 +89,9 @@ test("a timer that a suspension would reset in every run dead-letters its task",
     returns: (task, fired) => Promise.race([reply(task), fired]),
     throws: (task, fired) => Promise.race([reply(task), fired.then(() => assert.fail("late"))]),
     calls: (task, fired) => Promise.all([reply(task), fired.then(() => task.step("ask", String))]),
+    emits: (task, fired) => Promise.race([reply(task), fired]).then(() => task.emit("late")),
+    saves: (task, fired) => task.save(1).then(() =>
+      Promise.all([reply(task), fired.then(() => task.save(2))])),
     aborts: (task, fired) => {
       const limit = new AbortController();
       void fired.then(() => limit.abort());
@@ -115,6 +118,7 @@ test("a handler that has caught up, or has obeyed its signal, is not refused", a
   const [agent, runs] = [agentAt(t, nodes.address()), [] as string[]];
   const handlers: Handlers = {
     ask: (task) => Promise.all([reply(task), sleep(200).then(() => task.step("ask", String))]),
+    keeps: (task) => Promise.all([reply(task), sleep(200).then(() => task.save(1))]),
     obeys: (task) =>
       Promise.race([reply(task), sleep(1e6, 0, { signal: task.signal, ref: false })]),
     cleans: (task) => Promise.race([reply(task), once(task.signal, "abort")]),
@@ -124,9 +128,9 @@ test("a handler that has caught up, or has obeyed its signal, is not refused", a
   await agent.start();
   const ids = Object.keys(handlers);
   for (const id of ids) await mesh.submit("fine", null, { id, runLimit: "4s" });
-  await eventually(() => runs.length === 7);
+  await eventually(() => runs.length === 9);
   for (const id of ids) await suspended(mesh, id);
-  assert.deepEqual(runs.sort(), ["ask", "ask", "cleans", "cleans", "obeys", "obeys", "passes"]);
+  assert.deepEqual(ids.map((id) => runs.filter((each) => each === id).length), [2, 2, 2, 2, 1]);
   for (const subject of ids) await mesh.publish("reply", 1, { subject });
   for (const id of ids) await mesh.result(id);
 });

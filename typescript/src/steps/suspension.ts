@@ -22,6 +22,7 @@ export const SUSPEND_AFTER = 10_000;
 // Further waiting runs of a skill are suspended early, because each has a connection.
 const LENT_MAX = 64;
 const REMEMBERED_MAX = 10_000; // woken tasks, which may go to other workers
+const CHUNKS_MAX = 100; // then a loop that only emits beside a wait ends
 const WAKES = 4; // a voter may not have the suspension yet
 
 /** How a suspended handler has gone on. */
@@ -43,6 +44,7 @@ export class Suspension {
   #isAborting = false;
   #isStored = false;
   #move?: Move;
+  #chunks = 0;
 
   constructor(private readonly attempt: Attempt) {
     const { assignment: { id }, worker: { build } } = attempt;
@@ -88,10 +90,15 @@ export class Suspension {
     void this.#wake();
   }
 
-  /** The handler makes a step or a wait. */
+  /** The handler makes a step, a wait or a save. */
   onCall(call: string): void {
     this.#hasCaughtUp ||= call === this.#earlier?.call;
     this.#goOn(this.#isAborting, call);
+  }
+
+  /** A chunk may only report progress, so a suspended handler goes on to show what follows it. */
+  dropsChunk(): boolean {
+    return this.#waits !== undefined && this.#chunks++ < CHUNKS_MAX;
   }
 
   /** The signal of an open call is aborted. */
