@@ -137,7 +137,9 @@ test("a task runs under fake timers", async () => {
 
 for (const environment of ["node", "jsdom"]) {
   test(`a task runs under Jest with fake timers in the environment ${environment}`, async () => {
-    const head = 'const { Agent, NotFound } = require("starling-mesh"), mocks = jest;';
+    // The package is loaded under fake timers, as with the setting `enableGlobally`.
+    const head = "const mocks = jest.useFakeTimers({ now: 0 });" +
+      'const { Agent, NotFound } = require("starling-mesh");';
     writeFileSync(join(nodes.folder, "jest.test.js"), head + APPLICATION);
     const { stderr } = await runNode(
       resolve("node_modules/jest/bin/jest.js"), "jest.test.js", "--transform={}", "--no-cache",
@@ -147,8 +149,8 @@ for (const environment of ["node", "jsdom"]) {
 }
 
 test("a task runs under Vitest with fake timers in the environment jsdom", async () => {
-  const head = 'import { Agent, NotFound } from "starling-mesh";' +
-    'import { expect, test, vi as mocks } from "vitest";';
+  const head = 'import { expect, test, vi as mocks } from "vitest"; mocks.useFakeTimers();' +
+    'const { Agent, NotFound } = await import("starling-mesh");';
   writeFileSync(join(nodes.folder, "vitest.test.mjs"), head + APPLICATION);
   const { stdout } = await runNode(
     resolve("node_modules/vitest/vitest.mjs"), "run", "vitest.test", "--environment=jsdom");

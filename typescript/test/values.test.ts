@@ -112,6 +112,8 @@ export async function mistakes(agent: Agent, map: Stored<Map<1, 1>>, big: Stored
   map.get(1);
   // @ts-expect-error It may be a number.
   void (big + 1n);
+  agent.skill("f", async (_, task) =>
+    (await task.askHuman("pay", "Pay?", ["yes", "no"], { default: "no" })).answer === "yes");
   interface Order { id: string; note?: string; lines: { count: number }[]; more: unknown }
   const serve = <Input>(handler: SkillHandler<Input, number>) => agent.skill("e", handler);
   await mesh.offer(serve((order: Order) => order.lines.length), { id: "", lines: [], more: 1 });

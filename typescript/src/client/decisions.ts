@@ -28,7 +28,7 @@ export interface VoteOptions extends Abortable, Pick<NewVote, "rule" | "rounds" 
 export interface QuestionOptions<T>
   extends Returns<T>, Abortable, Pick<NewQuestion, "to" | "details"> {
   /** The answer that applies if the question expires. */
-  default?: T;
+  default?: NoInfer<T>;
   /** How long people have to answer. The default is a day. */
   within?: Duration;
 }
