@@ -43,7 +43,7 @@ function waitsFor(id: string, name: string): Promise<unknown> {
   return eventually(async () => (await mesh.task(id)).waits.some((each) => each.name === name));
 }
 
-test("a handler that goes on after an early suspension wakes its task, which then stays", async (t) => {
+test("a handler that goes on after an early suspension wakes its task", async (t) => {
   const [worked, emitter] = [gate(), new EventEmitter()];
   const server = createServer((_, response) => void worked.opened.then(() => response.end()));
   server.listen(0, "127.0.0.1");

@@ -157,7 +157,7 @@ test("a timer that fires after its wait has ended does not harm the task", async
   assert.equal(await mesh.result("stale"), "in time");
 });
 
-test("a worker that drains hands a waiting task over, so that its timer starts again", async (t) => {
+test("a draining worker hands a waiting task over, so that its timer starts again", async (t) => {
   const [old, now] = [agentAt(t, nodes.address()), agentAt(t, nodes.address())];
   for (const agent of [old, now]) {
     agent.skill("drained", { suspendAfter: "1h" }, (_, task) =>
@@ -169,6 +169,33 @@ test("a worker that drains hands a waiting task over, so that its timer starts a
   await old.stop();
   await now.start();
   assert.equal(await mesh.result(id, { timeout: "60s" }), "fired");
+});
+
+test("a worker that may not wake a task says so, and suspends no other one early", async (t) => {
+  const words = ["token", "create", "--agent", "narrow", "--allow", "work", "--json"];
+  const url = JSON.parse(await nodes.cli(0, ...words)).url.replace(/@[^?]*/, `@${nodes.apis[0]}`);
+  const [agent, timer] = [agentAt(t, nodes.address(), "narrow", { node: undefined, url }), gate()];
+  agent.skill("narrow", QUICK, (_, task) =>
+    Promise.race([reply(task), timer.opened.then(() => sleep(300, "fired"))]));
+  await agent.start();
+  const { id } = await mesh.submit("narrow");
+  await suspended(mesh, id);
+  timer.open();
+  await eventually(() => agent.lines.join().includes(`starling task wake ${id}`));
+  assert.equal(await mesh.offer("narrow", null, { within: "30s" }), "fired");
+  await nodes.cli(0, "task", "wake", id);
+  assert.equal(await mesh.result(id), "fired");
+});
+
+test("a new call of unchanged code waits for a branch that works outside steps", async (t) => {
+  const agent = agentAt(t, nodes.address());
+  agent.skill("branches", QUICK, async (_, task) => {
+    const old = () => task.step("old", () => 1);
+    if (task.attempt === 1) await old().then(() => assert.fail("again"));
+    return Promise.all([sleep(2000).then(old), task.step("new", () => 2)]);
+  });
+  await agent.start();
+  assert.deepEqual(await mesh.offer("branches", null, { within: "30s" }), [1, 2]);
 });
 
 test("locks that win their races side by side are not refused", async (t) => {

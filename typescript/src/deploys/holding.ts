@@ -181,11 +181,11 @@ export class Holding {
 
   /** The time without progress after which the other branches have settled. */
   #patience(since: number): number {
-    const { choices, endsAt, suspension, worker } = this.log.attempt;
+    const { assignment, choices, endsAt, suspension, worker } = this.log.attempt;
     if (this.#hasWorkingSteps()) return STEPS_WITHIN;
     // Nothing shows a branch that works outside steps, so the record says whether one is likely.
-    const hasBranches = choices.all.some((each) => each.concurrent) ||
-      [...this.#left.values()].some((each) => each.build === worker.build.digest);
+    const isUnchanged = assignment.replay?.owner?.build === worker.build.digest;
+    const hasBranches = isUnchanged || choices.all.some((each) => each.concurrent);
     return Math.min(hasBranches ? suspension.outsideWithin : QUIET, (endsAt - since) / 2);
   }
 

@@ -33,7 +33,7 @@ export class Handed<T> extends Promise<T> {
   // `await` reads the constructor, and calls no `then` if that is Promise. Promise.race then also
   // takes this very promise, and not a copy.
   static {
-    Object.defineProperty(this.prototype, "constructor", {
+    void Object.defineProperty(this.prototype, "constructor", {
       get(this: object) {
         if (#awaits in this) this.#awaits++;
         return Promise;
