@@ -105,7 +105,7 @@ test("a timer that a suspension would reset in every run dead-letters its task",
     return handlers[task.key]?.(task, fired) ?? reply(task, AbortSignal.timeout(3_600_000));
   });
   await agent.start();
-  const [ids, runLimit] = [Object.keys(handlers), "4s"]; // a run is suspended before its limit
+  const [ids, runLimit] = [Object.keys(handlers), "10s"]; // a run is suspended before its limit
   for (const id of ["signal", ...ids]) await mesh.submit("long", null, { id, runLimit });
   for (const id of ids) await suspended(mesh, id);
   timer.open();
@@ -115,10 +115,10 @@ test("a timer that a suspension would reset in every run dead-letters its task",
 });
 
 test("a handler that has caught up, or has obeyed its signal, is not refused", async (t) => {
-  const [agent, runs] = [agentAt(t, nodes.address()), [] as string[]];
+  const [agent, runs, work] = [agentAt(t, nodes.address()), [] as string[], gate()];
   const handlers: Handlers = {
-    ask: (task) => Promise.all([reply(task), sleep(200).then(() => task.step("ask", String))]),
-    keeps: (task) => Promise.all([reply(task), sleep(200).then(() => task.save(1))]),
+    ask: (task) => Promise.all([reply(task), work.opened.then(() => task.step("ask", String))]),
+    keeps: (task) => Promise.all([reply(task), work.opened.then(() => task.save(1))]),
     obeys: (task) =>
       Promise.race([reply(task), sleep(1e6, 0, { signal: task.signal, ref: false })]),
     cleans: (task) => Promise.race([reply(task), once(task.signal, "abort")]),
@@ -127,7 +127,9 @@ test("a handler that has caught up, or has obeyed its signal, is not refused", a
   agent.skill("fine", QUICK, (_, task) => runs.push(task.key) && handlers[task.key]?.(task));
   await agent.start();
   const ids = Object.keys(handlers);
-  for (const id of ids) await mesh.submit("fine", null, { id, runLimit: "4s" });
+  for (const id of ids) await mesh.submit("fine", null, { id, runLimit: "10s" });
+  for (const id of ["ask", "keeps"]) await suspended(mesh, id);
+  work.open();
   await eventually(() => runs.length === 9);
   for (const id of ids) await suspended(mesh, id);
   assert.deepEqual(ids.map((id) => runs.filter((each) => each === id).length), [2, 2, 2, 2, 1]);
@@ -145,7 +147,7 @@ test("a timer that fires after its wait has ended does not harm the task", async
     return "in time";
   });
   await agent.start();
-  await mesh.submit("stale", null, { id: "stale", runLimit: "4s" });
+  await mesh.submit("stale", null, { id: "stale", runLimit: "10s" });
   await suspended(mesh, "stale");
   await mesh.publish("reply", 1, { subject: "stale" });
   await eventually(() => runs === 2);
@@ -172,7 +174,7 @@ test("a draining worker hands a waiting task over, so that its timer starts agai
 });
 
 test("a worker that may not wake a task says so, and suspends no other one early", async (t) => {
-  const words = ["token", "create", "--agent", "narrow", "--allow", "work", "--json"];
+  const words = ["token", "create", "--agent", "narrow", "--allow", "work,read", "--json"];
   const url = JSON.parse(await nodes.cli(0, ...words)).url.replace(/@[^?]*/, `@${nodes.apis[0]}`);
   const [agent, timer] = [agentAt(t, nodes.address(), "narrow", { node: undefined, url }), gate()];
   agent.skill("narrow", QUICK, (_, task) =>

@@ -132,8 +132,7 @@ export class StepLog {
   async save(state: unknown): Promise<void> {
     const { attempt, attempt: { delivery }, scope } = this;
     const [value, work] = [asStored(state), new Call("", "step")];
-    // Saves have no names, so only one beside a wait stands for that of a suspended run.
-    if (!scope.step && (attempt.stopped || delivery.open.size)) attempt.suspension.onCall("");
+    if (!scope.step) attempt.suspension.onCall({ saved: value });
     await this.check("task.save()", scope);
     await attempt.resume();
     delivery.running.add(work);

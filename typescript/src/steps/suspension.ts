@@ -25,12 +25,15 @@ const REMEMBERED_MAX = 10_000; // woken tasks, which may go to other workers
 const CHUNKS_MAX = 100; // then a loop that only emits beside a wait ends
 const WAKES = 4; // a voter may not have the suspension yet
 
+/** The name of a step or a wait, or the value of a save. */
+type Identity = string | { saved: unknown };
+
 /** How a suspended handler has gone on. */
 interface Move {
   /** The sorted names of its waits, or none (I3). */
   waits: string[];
   /** The call that it has made, unless it has ended or aborted a wait. */
-  call?: string;
+  call?: Identity;
 }
 
 const moves = new WeakMap<Build, Map<string, Move>>(); // by the id of the task
@@ -93,8 +96,8 @@ export class Suspension {
   }
 
   /** The handler makes a step, a wait or a save. */
-  onCall(call: string): void {
-    this.#hasCaughtUp ||= call === this.#earlier?.call;
+  onCall(call: Identity): void {
+    this.#hasCaughtUp ||= isDeepStrictEqual(call, this.#earlier?.call);
     this.#goOn(this.#isAborting, call);
   }
 
@@ -115,7 +118,7 @@ export class Suspension {
     this.#goOn(this.#isAborting || error === reason || (Object(error) as Error).cause === reason);
   }
 
-  #goOn(wasAborted: boolean, call?: string): void {
+  #goOn(wasAborted: boolean, call?: Identity): void {
     if (!this.#waits || (wasAborted && !this.#isEarly)) return; // I3
     this.#move = { waits: wasAborted ? [] : this.#waits, call };
     this.#waits = undefined;
