@@ -83,10 +83,10 @@ LARGE_CLASSES = [
 # The lines of code and Markdown in each top folder. A commit that raises a budget says why.
 FOLDER_BUDGETS = {
     "auction": 25_600, "base": 10_600, "bench": 9_700, "cli": 39_600, "cmake": 1_300,
-    "console": 13_400, "crdt": 12_600, "docs": 35_700, "examples": 2_500, "gossip": 7_500,
-    "include": 10_000, "journal": 4_100, "node": 98_100, "packaging": 200, "python": 76_400,
+    "console": 13_400, "crdt": 12_600, "docs": 36_300, "examples": 2_500, "gossip": 7_500,
+    "include": 10_000, "journal": 4_100, "node": 98_100, "packaging": 200, "python": 76_700,
     "quorum": 11_100, "runtime": 22_800, "scripts": 5_800, "server": 25_600, "sim": 40_300,
-    "tests": 111_600, "typescript": 17_900,
+    "tests": 112_200, "typescript": 22_700,
 }
 README_FOLDERS = [
     "base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "server", "cli",

@@ -10,7 +10,7 @@ import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
-const PROGRAM = resolve(process.env.STARLING_PROGRAM ?? "../build/release/starling");
+export const PROGRAM = resolve(process.env.STARLING_PROGRAM ?? "../build/release/starling");
 
 export class Nodes {
   readonly folder = mkdtempSync(join(tmpdir(), "starling-"));

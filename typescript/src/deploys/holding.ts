@@ -10,7 +10,9 @@
 //   I4  A held call that takes over a record still wins the race that the record has won.
 
 import { cut, reasonOf } from "../errors.js";
-import type { AdmitReport, Divergence, RecordedCall, TaskStepKind } from "../generated/routes.js";
+import type {
+  AdmitReport, Assignment, Divergence, RecordedCall, TaskStepKind,
+} from "../generated/routes.js";
 import { performance } from "../host.js";
 import type { Scope } from "../scope.js";
 import type { StepLog } from "../steps/step_log.js";
@@ -29,6 +31,15 @@ interface Held {
   wasAsked?: boolean;
   release: (recorded: string) => void;
 }
+
+/** `starling-mesh replay` sees the calls of a run through this. */
+export interface Observer {
+  attach(log: StepLog): void;
+  /** `name` is the one under which the call is recorded. */
+  follow(call: Wanted, name: string): void;
+}
+
+export const observers = new WeakMap<Assignment, Observer>();
 
 export class Holding {
   /** The names whose step keys the handler has read. */
@@ -49,6 +60,12 @@ export class Holding {
     this.#left = new Map([...this.#calls].filter(([, call]) => call.owed));
     this.#aliases = new Map(aliases.map(({ name, recorded }) => [name, recorded]));
     log.attempt.delivery.lastReplayable = () => this.#lastReplayable();
+    observers.get(log.attempt.assignment)?.attach(log);
+  }
+
+  /** The recorded calls that the run still owes. */
+  get unreached(): string[] {
+    return [...this.#left.keys()];
   }
 
   get owesCalls(): boolean {
@@ -84,7 +101,9 @@ export class Holding {
     this.#left.delete(name);
     if (this.#calls.has(name) && !this.#takers.has(name)) this.#takers.set(name, call.name);
     const differs = this.#differenceOf(call, name);
-    return differs ? this.differs(call, differs, scope) : name;
+    if (differs) name = await this.differs(call, differs, scope);
+    observers.get(this.log.attempt.assignment)?.follow(call, name);
+    return name;
   }
 
   /** Returns the name of the record if the call must use it, and a new name if it runs anew. */
@@ -218,7 +237,7 @@ export class Holding {
 
   #ask(held: Held[], settled: boolean): Promise<AdmitReport> {
     const calls = held.map(({ call }) => ({ ...call, key_read: this.keysRead.has(call.name) }));
-    const unreached = [...this.#left.keys()].slice(0, NAMES_MAX);
+    const unreached = this.unreached.slice(0, NAMES_MAX);
     return this.log.attempt.request<AdmitReport>("admit", { unreached, settled, calls });
   }
 

@@ -25,6 +25,12 @@ export interface Wanted {
   mark: Mark;
 }
 
+/** Whether a client makes the call by itself, such as the pause between two tries. */
+export function isInternal(name: string, kind: TaskStepKind): boolean {
+  const isDerived = /\/(retry|again|within)(-\d+)?$/.test(name);
+  return name.startsWith("starling/") || (isDerived && /sleep|lock|reservation/.test(kind));
+}
+
 const digests = new Map<string, string>(); // by the texts of the program's functions
 
 export function markOfStep(run: unknown, repeatable?: boolean): Mark {
