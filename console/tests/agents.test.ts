@@ -45,6 +45,29 @@ async function openAfter(mesh: Mesh, tab: Tab, skill: string, handler: Handler):
   await tab.page.getByRole("heading", { level: 2, name: skill }).waitFor();
 }
 
+async function checkAiSdk({ mesh, check }: Group, tab: Tab): Promise<void> {
+  await check("the steps of an agent of the Vercel AI SDK are messages too", async () => {
+    const content = [
+      { type: "text", text: "Let me look." },
+      { type: "tool-call", toolName: "look_up", input: '{"order":"o-17"}' },
+    ];
+    const usage = { inputTokens: { total: 700 }, outputTokens: { total: 20 } };
+    await openAfter(mesh, tab, "vercel", async (work) => {
+      await record(mesh, work, [
+        [automatic("desk.model"), { sdk: "ai", content, usage, response: { modelId: "m-1" } }, 9],
+        [automatic("desk.look_up"), { tool: "look_up", arguments: "{}", output: "lost" }, 2],
+      ]);
+      return ["finish", {}];
+    });
+    await totals(tab, /m-1.*700.*20/);
+    await messages(tab).nth(1).waitFor();
+    assert.deepEqual(await messages(tab).allTextContents(), [
+      'deskm-1700 in, 20 out · 9 msLet me look.callslook_up{"order": "o-17"}',
+      "look_upreturned2 mslost",
+    ]);
+  });
+}
+
 const totals = (tab: Tab, text: RegExp) => tab.page.locator(".totals", { hasText: text }).waitFor();
 const messages = (tab: Tab) =>
   tab.page.getByRole("list", { name: "Messages" }).getByRole("listitem");
@@ -251,6 +274,7 @@ group("agents and deploys", async (context) => {
   await tab.shows("Overview");
   await Promise.all([runChat(mesh, plain), runStranded(mesh, plain)]);
   await checkMessages(context, tab);
+  await checkAiSdk(context, tab);
   await checkTroubles(context, tab);
   await checkCosts(context, tab);
   await checkLargeTask(context, tab);

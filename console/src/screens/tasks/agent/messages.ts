@@ -125,6 +125,29 @@ function ofPydanticAi(value: unknown): Message | undefined {
   };
 }
 
+/** The form of typescript/src/ai/model.ts. Its tools have the form of ofOpenAi(). */
+function ofAiSdk(value: unknown): Message | undefined {
+  if (member(value, "sdk") !== "ai") return undefined;
+  const parts = (type: string) =>
+    listAt(value, "content").filter((part) => member(part, "type") === type);
+  const text = (type: string) => paragraphs(parts(type).map((part) => textAt(part, "text")));
+  const usage = {
+    input_tokens: at(value, "usage", "inputTokens", "total"),
+    output_tokens: at(value, "usage", "outputTokens", "total"),
+  };
+  return {
+    kind: "reply",
+    model: textAt(value, "response", "modelId"),
+    text: text("text"),
+    reasoning: text("reasoning"),
+    calls: parts("tool-call").map((part) => ({
+      name: textAt(part, "toolName"),
+      input: unwrapped(member(part, "input")),
+    })),
+    tokens: tokensIn(usage, at(value, "usage", "inputTokens", "cacheRead")),
+  };
+}
+
 /** Its content is a string, or a list of strings and blocks. */
 function ofLangChain(value: unknown): Message | undefined {
   if (!isMap(member(value, "additional_kwargs"))) return undefined;
@@ -155,7 +178,7 @@ function ofLangChain(value: unknown): Message | undefined {
 /** The message that a step of a durable agent has recorded. */
 export function messageInStep(value: unknown): Message | undefined {
   const stored = unwrapped(value);
-  return ofOpenAi(stored) ?? ofPydanticAi(stored);
+  return ofOpenAi(stored) ?? ofPydanticAi(stored) ?? ofAiSdk(stored);
 }
 
 /** The `messages` of a LangGraph state. */
