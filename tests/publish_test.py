@@ -14,6 +14,7 @@ PACKAGES = (
     "starling-{build}-linux-amd64.tar.gz",
     "starling-{build}-standalone-x86_64.tar.gz",
     "starling-{build}-standalone-aarch64.tar.gz",
+    "starling-mesh-1.2.3.tgz",
     "starling_mesh-1.2.3-py3-none-manylinux_2_34_x86_64.whl",
     "starling_mesh-1.2.3-py3-none-manylinux_2_35_aarch64.whl",
 )
