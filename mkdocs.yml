@@ -71,6 +71,7 @@ nav:
       - guides/python.md
       - guides/typed-values.md
       - guides/typescript.md
+      - guides/typescript-testing.md
       - guides/http.md
       - guides/embedding.md
       - guides/coroutines.md
@@ -79,7 +80,9 @@ nav:
   - Models and frameworks:
       - guides/mcp.md
       - guides/frameworks.md
+      - guides/typescript-ai.md
       - guides/web.md
+      - guides/typescript-web.md
       - guides/langgraph.md
       - guides/a2a.md
   - Operations:

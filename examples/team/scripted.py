@@ -8,6 +8,7 @@ and in a vote they disagree about "Should".
 """
 
 import json
+import re
 import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -32,13 +33,22 @@ def completion_of(request: dict) -> dict:
     return {"model": request["model"], "choices": [choice], "usage": usage}
 
 
+def events_of(completion: dict) -> str:
+    """The same response as a stream, word by word."""
+    words = re.findall(r"\S+\s*", completion["choices"][0]["message"]["content"])
+    chunks: list[dict] = [{"choices": [{"delta": {"content": word}}]} for word in words]
+    chunks.append(completion | {"choices": [{"delta": {}, "finish_reason": "stop"}]})
+    return "".join(f"data: {json.dumps(chunk)}\n\n" for chunk in chunks)
+
+
 class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         status, response = self.respond(request)
-        body = json.dumps(response).encode()
+        streams = status == 200 and request.get("stream")
+        body = (events_of(response) if streams else json.dumps(response)).encode()
         self.send_response_only(status)
-        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Type", "text/event-stream" if streams else "application/json")
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)

@@ -31,7 +31,7 @@ from starling.testing import PrivateMesh
 
 ROOT = Path(__file__).parents[2]
 GUIDES = sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/guides/*.md"))
-GUIDES.remove("docs/guides/typescript.md")  # test_typescript.py runs it
+GUIDES = [page for page in GUIDES if "typescript" not in page]  # test_typescript.py runs those
 PAGES = ["README.md", "python/README.md", "docs/start.md", "docs/reference/policy.md", *GUIDES]
 FRAGMENT = """import asyncio, starling
 async def main():

@@ -24,7 +24,7 @@ from starling.testing import PrivateMesh
 
 ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "typescript"
-GUIDE = (ROOT / "docs/guides/typescript.md").read_text()
+GUIDES = {page.stem: page.read_text() for page in ROOT.glob("docs/guides/typescript*.md")}
 
 # The compiler fails unless it rejects each line below a @ts-expect-error.
 MISTAKES = """
@@ -67,9 +67,10 @@ def project(tmp_path: Path, packed: Path) -> Path:
     subprocess.run([*install, "--cache", tmp_path / "cache"], cwd=tmp_path, check=True)
     installed = tmp_path / "node_modules"
     assert [each.name for each in installed.glob("[!.]*")] == ["starling-mesh"]
-    for name in ("tsx", "zod", "@types"):
+    for name in ("tsx", "zod", "ai", "@types"):
         (installed / name).symlink_to(PACKAGE / "node_modules" / name)
-    for text, name in re.findall(r"^```typescript\n(// \./(\S+)\n.*?)^```$", GUIDE, re.M | re.S):
+    pages = "".join(GUIDES.values())
+    for text, name in re.findall(r"^```typescript\n(// \./(\S+)\n.*?)^```$", pages, re.M | re.S):
         (tmp_path / name).write_text(text)
     return tmp_path
 
@@ -78,14 +79,25 @@ def test_the_package_has_the_version_of_the_release() -> None:
     assert json.loads((PACKAGE / "package.json").read_text())["version"] == starling.__version__
 
 
-def test_the_guide_runs_and_prints_the_documented_output(project: Path) -> None:
-    blocks = re.findall(r"^```(sh|typescript)\n(.*?)^```$", GUIDE, re.M | re.S)
-    assert [language for language, _ in blocks] == ["typescript", "sh"] * 4
+@pytest.mark.parametrize("page", ["typescript", "typescript-ai", "typescript-testing"])
+def test_the_guide_runs_and_prints_the_documented_output(project: Path, page: str) -> None:
+    """Each block of commands runs the programs since the block before."""
+    *parts, rest = re.split(r"^```sh\n(.*?)^```$", GUIDES[page], flags=re.M | re.S)
+    assert parts
+    assert "```typescript" not in rest
     with closing(PrivateMesh()) as mesh, closing(Shell(project, mesh)) as shell:
-        for (_, program), (_, commands) in zip(blocks[::2], blocks[1::2], strict=True):
+        for text, commands in zip(parts[::2], parts[1::2], strict=True):
+            programs = "".join(re.findall(r"^```typescript\n(.*?)^```$", text, re.M | re.S))
             output = shell.run("block", commands)
-            for expected in re.findall(r"(?:#|//) -> (.+)", program + commands):
-                assert expected in output, program
+            for expected in re.findall(r"(?:#|//) -> (.+)", programs + commands):
+                assert expected in output, commands
+
+
+def test_the_recipe_for_web_servers_shows_the_files_of_its_example() -> None:
+    blocks = re.findall(r"^```ts\n// (\S+)\n(.*?)^```$", GUIDES["typescript-web"], re.M | re.S)
+    assert blocks
+    for name, text in blocks:
+        assert text == (ROOT / "examples/team_next" / name).read_text()
 
 
 def test_the_compiler_accepts_the_guide_and_rejects_mistakes(project: Path) -> None:

@@ -1,0 +1,2 @@
+// Next.js compiles the TypeScript. All settings are the defaults.
+module.exports = require("next/jest")({ dir: __dirname })();
