@@ -2,10 +2,13 @@
 
 import { setMaxListeners } from "node:events";
 import { uptime } from "node:os";
-import { clearTimeout, performance, setImmediate, setTimeout } from "./host.js";
+import { clearTimeout, performance, setImmediate, setTimeout, shared } from "./host.js";
 
 export const LAST_PAUSE = 250;
 const TIMER_MAX = 2 ** 31 - 1; // Node.js fires a longer timer at once
+
+/** The timers of the package, which are no work of the handler in whose scope they start. */
+export const ownTimers = shared("ownTimers", () => new WeakSet<object>());
 
 /** Unlike the pause of Node.js, it throws the signal's own reason. */
 export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
@@ -30,6 +33,7 @@ export function after(ms: number, action: () => void, keepsAlive = true): () => 
   const arm = (left: number): void => {
     const next = left > TIMER_MAX ? () => arm(left - TIMER_MAX) : fire;
     timer = setTimeout(next, Math.max(1, Math.min(left, TIMER_MAX)));
+    ownTimers.add(timer);
     if (!keepsAlive) timer.unref();
   };
   arm(ms);

@@ -178,7 +178,7 @@ test("a worker that may not wake a task says so, and suspends no other one early
   const url = JSON.parse(await nodes.cli(0, ...words)).url.replace(/@[^?]*/, `@${nodes.apis[0]}`);
   const [agent, timer] = [agentAt(t, nodes.address(), "narrow", { node: undefined, url }), gate()];
   agent.skill("narrow", QUICK, (_, task) =>
-    Promise.race([reply(task), timer.opened.then(() => sleep(300, "fired"))]));
+    Promise.race([reply(task), timer.opened.then(() => sleep(300, "fired", { ref: false }))]));
   await agent.start();
   const { id } = await mesh.submit("narrow");
   await suspended(mesh, id);

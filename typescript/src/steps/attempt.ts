@@ -24,9 +24,11 @@ import { Delivery } from "./delivery.js";
 import { Listener } from "./listener.js";
 import { RunLocks } from "./locks.js";
 import { LooseEnds } from "./loose_ends.js";
+import { Order } from "./order.js";
 import { RunOutput } from "./output.js";
 import type { ErrorClasses } from "./stored_errors.js";
 import { Suspension } from "./suspension.js";
+import { Timers } from "./timers.js";
 
 const LIMIT_MARGIN = 5000; // that a suspension gets before the run limit, or half of a short one
 const SUSPENDED_WAITS_MAX = 256; // more may not fit the task's record
@@ -63,7 +65,9 @@ export class Attempt {
   readonly delivery: Delivery;
   readonly locks = new RunLocks(this);
   readonly loose = new LooseEnds(this);
+  readonly order: Order;
   readonly suspension: Suspension;
+  readonly timers = new Timers();
   readonly scope: Scope;
   /** When the run limit ends, on the clock of performance.now(). */
   readonly endsAt: number;
@@ -104,6 +108,7 @@ export class Attempt {
     this.epoch = assignment.epoch;
     this.choices = new Choices(assignment);
     this.delivery = new Delivery(this, this.choices);
+    this.order = new Order(this);
     this.suspension = new Suspension(this);
     this.scope = { ...scopeOf(`task ${assignment.id}`, assignment.traceparent), attempt: this };
     this.endsAt = performance.now() + limit;
@@ -235,7 +240,8 @@ export class Attempt {
     const wait = calls[0]?.fields;
     const nap = wait?.kind === "sleep" ? (wait.duration_ms ?? 0) : 0;
     const isNap = nap > 0 && nap <= SLEEP_MAX && delivery.open.size === 1 && !delivery.running.size;
-    if (wait && isNap && !this.isDraining && !this.suspension.patience && this.#maySuspend()) {
+    const isDue = isNap && !this.suspension.patience && !this.timers.pending.length;
+    if (wait && isDue && !this.isDraining && this.#maySuspend()) {
       return this.suspension.begin([wait.name], { wait }, true);
     }
     const steps = calls.filter((call) => call.kind === "step");
@@ -389,9 +395,11 @@ export class Attempt {
     if (left <= 0 && this.#maySuspend()) {
       if (this.#isReturning) return this.#handOver();
       // Otherwise an outcome waits for the rival that has won its race.
-      if (!delivery.isActive) {
-        return suspension.begin(names, { names }, leftOf(suspension.outsideWithin) > 0);
-      }
+      const isEarly = leftOf(suspension.outsideWithin) > 0;
+      const mustStay = delivery.isActive ||
+        suspension.staysForTimer(names, isEarly, now + leftOf(suspension.timersWithin));
+      if (!mustStay) return suspension.begin(names, { names }, isEarly);
+      if (this.stopped) return;
     }
     this.#cancelTimer = after(left > 0 ? left : PINNED_LOOK, () => delivery.poke());
   }

@@ -163,18 +163,6 @@ export class Choices {
       !this.#called.has(each.name))?.name;
   }
 
-  /** Whether an earlier run made a call while this one was open, and this run has not. */
-  wasOvertaken(name: string): boolean {
-    const end = Math.min(this.indexOfOutcome(name), this.#firstOwn);
-    const begun = this.all.slice(0, end).filter((x) => x.how === "began" && !x.inside);
-    const own = begun.findIndex((each) => each.name === name);
-    // A run does not make a step that was dropped, or a call from before the save that it has read.
-    const skipped = new Set(this.#path.filter((x) => (x.before_save && this.hasReadSaved) ||
-      (x.kind === "step" && x.has_result && x.left && !x.owed)).map((each) => each.name));
-    return own >= 0 &&
-      begun.slice(own).some((each) => !this.#called.has(each.name) && !skipped.has(each.name));
-  }
-
   /** Returns the calls inside a step that has failed, which its next try makes again. */
   rewind(step: string): Set<string> {
     const names = new Set([step]);

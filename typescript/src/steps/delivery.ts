@@ -11,7 +11,7 @@
 //   I1  The handler settles between any two deliveries, and before a call begins.
 //   I2  Nothing is delivered while calls begin, because one of them may have ended earlier.
 //   I3  A step's function starts only with a slot, and after all urgent choices are stored.
-//   I4  The delivery waits for a call that the handler has not made only if that has won a race.
+//   I4  The delivery waits for a call that the handler has not made only as order.ts says.
 
 import { runningSteps } from "../client/session.js";
 import { setImmediate, wallClock } from "../host.js";
@@ -48,6 +48,7 @@ export class Delivery {
   #blocks = 0;
   #isSettling = false;
   #isFlushing = false;
+  #isPrompted = true; // the handler has started or got an outcome since it last settled
 
   constructor(private readonly attempt: Attempt, private readonly choices: Choices) {}
 
@@ -157,13 +158,18 @@ export class Delivery {
   readonly #settle = (): void => {
     this.#isSettling = false;
     if (!this.isOver) this.attempt.loose.checkRivals();
-    if (this.isOver || this.#blocks || (this.fresh.size && this.#beginFresh())) return;
+    if (this.isOver || this.#blocks) return;
+    const isPrompted = this.#isPrompted;
+    this.#isPrompted = false;
+    if (this.fresh.size && this.#beginFresh(isPrompted)) return;
     const queue = this.#deliverable();
     const next = queue?.[0]?.call;
-    if (next && this.attempt.loose.hasLostBefore(next)) {
+    if (next && this.attempt.order.holds(next)) {
+      if (this.isOver) return;
       next.cancelTimer?.();
       next.cancelTimer = after(LOOK, () => this.poke());
     } else if (queue && this.attempt.hasSlot()) {
+      this.#isPrompted = true;
       queue.shift()?.call.deliver?.();
       this.poke();
       return;
@@ -179,18 +185,21 @@ export class Delivery {
     return (step.isNested || !this.attempt.handsOver()) && this.attempt.hasSlot();
   }
 
-  #beginFresh(): boolean {
+  #beginFresh(isPrompted: boolean): boolean {
     const calls = [...this.fresh].filter((call) => call.kind !== "step" || this.#mayStart(call));
     if (!calls.length) return false;
+    // A timer or I/O may have won a race against an open call, which a replay has to know.
+    const overtakes = !isPrompted && this.open.size > calls.length + (calls[0]?.depth ?? 0);
     for (const call of calls) {
       this.fresh.delete(call);
       const kind = call.kind === "step" ? undefined : call.kind;
-      this.choices.note("began", call.name, { kind, inside: call.inside?.name, value: call.mark });
+      const value = overtakes ? { ...call.mark, unprompted: true } : call.mark;
+      this.choices.note("began", call.name, { kind, inside: call.inside?.name, value });
     }
     this.mayBeFailing = false;
     // The node must know whether a step is repeatable before it stores a receipt for it.
     const arePlain = calls.every((x) => x.kind === "step" && x.mark?.repeatable === undefined);
-    if (arePlain && !this.choices.areUrgent && this.attempt.isCurrent()) {
+    if (arePlain && !overtakes && !this.choices.areUrgent && this.attempt.isCurrent()) {
       for (const call of calls) this.begun(call);
       if (this.open.size > calls.length) this.poke();
     } else {

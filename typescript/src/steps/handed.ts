@@ -77,12 +77,6 @@ export class Handed<T> extends Promise<T> {
     });
   }
 
-  /** Whether its value would reach a race that no call has decided. */
-  get isInRace(): boolean {
-    return this.#entries.some(({ race }) => !race.isDecided) ||
-      this.#derived.some((each) => each.isInRace);
-  }
-
   /** Whether its value reaches only races that have ended without it, or that are `doubtful`. */
   isLost(doubtful?: (race: Race) => boolean): boolean {
     return this.#awaits <= 0 && this.#isUsed &&

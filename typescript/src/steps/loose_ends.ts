@@ -3,12 +3,11 @@
 // JavaScript has no scope that owns a promise, so a run watches for these itself.
 //
 // Invariants:
-//   I1  A recorded outcome does not win a race that it has lost to a timer or to I/O.
-//   I2  A rejection in a handler never ends the process. If nothing handles it, it fails the run.
-//   I3  No call is dropped, and no event is taken from a later wait, without a message.
-//   I4  No task ends as done after the block of a lock that has lost a race unaborted.
+//   I1  A rejection in a handler never ends the process. If nothing handles it, it fails the run.
+//   I2  No call is dropped, and no event is taken from a later wait, without a message.
+//   I3  No task ends as done after the block of a lock that has lost a race unaborted.
 //
-// The races of I1, I3 and I4 are those that the promise of a call can see (handed.ts).
+// The races of I2 and I3 are those that the promise of a call can see (handed.ts).
 
 import type { Event } from "../client/events.js";
 import { cut, Reject } from "../errors.js";
@@ -18,11 +17,9 @@ import { scopes } from "../scope.js";
 import { encode } from "../values.js";
 import { stackOf } from "../workers/serving.js";
 import type { Attempt } from "./attempt.js";
-import type { Call } from "./call.js";
 import { shellWord } from "./failures.js";
 import { Handed, type Race } from "./handed.js";
 
-const RIVAL_WITHIN = 60_000; // of a run; I/O that has won a race may never end in a later one
 const OWN_MODE = /--unhandled-rejections[= ](warn|none)/;
 
 /** The promise that the handler has for a call. It exists as soon as the call has been made. */
@@ -36,6 +33,8 @@ interface Made {
   signal?: AbortSignal;
   /** The calls that had ended before it was made. */
   ended: number;
+  /** Node.js may collect the source of a combined signal, so this is noted at once. */
+  hasTimeout: boolean;
   /** Equal for the waits that the handler starts together. */
   turn: number;
   handle: Handle;
@@ -81,13 +80,10 @@ export class LooseEnds {
 
   /** An open wait whose signal is a timer. Without this mark, the timer shows when it fires. */
   get limitedWait(): string | undefined {
-    const isTimeout = (signal: AbortSignal): boolean => Object.getOwnPropertySymbols(signal)
-      .some((key) => key.description === "kTimeout" && Reflect.get(signal, key) === true);
-    return [...this.#made].find(({ fields, signal }) => fields.kind && signal && isTimeout(signal))
-      ?.fields.name;
+    return [...this.#made].find((each) => each.hasTimeout)?.fields.name;
   }
 
-  /** I2 */
+  /** I1 */
   addRejection(error: unknown, isHandled: () => boolean): void {
     if (isHandled()) return;
     if (this.attempt.delivery.isOver) this.attempt.warn(`nothing has handled ${stackOf(error)}`);
@@ -106,7 +102,8 @@ export class LooseEnds {
   /** Makes a call, or a further try of it. */
   async make<T>(fields: Made["fields"], work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const handle = this.#handing ?? this.#handles.get(fields.name) ?? {};
-    const made = { fields, signal, handle, ended: this.#ended, turn: this.#turn };
+    const hasTimeout = Boolean(fields.kind && signal && isTimeout(signal));
+    const made = { fields, signal, hasTimeout, handle, ended: this.#ended, turn: this.#turn };
     this.#handles.set(fields.name, handle);
     this.#made.add(made);
     if (fields.kind === "event") nextTick(() => this.#turn++);
@@ -120,7 +117,7 @@ export class LooseEnds {
     }
   }
 
-  /** I4. Returns whether the task was refused. */
+  /** I3. Returns whether the task was refused. */
   enterLock(name: string, signal?: AbortSignal): boolean {
     this.#locks.push({ name, handle: this.#handles.get(name), signal });
     // A rival that is no call wins unseen, and then the handler goes on to other calls.
@@ -138,7 +135,7 @@ export class LooseEnds {
     return true;
   }
 
-  /** I2 to I4, for a handler that has returned. The calls that are open will be cancelled. */
+  /** I1 to I3, for a handler that has returned. The calls that are open will be cancelled. */
   async checkReturn(): Promise<void> {
     if (this.attempt.stopped) return;
     // Node.js tells late of one that was handled.
@@ -154,14 +151,7 @@ export class LooseEnds {
     this.attempt.warn(`the handler has returned before ${names}, which is cancelled`);
   }
 
-  /** I1. The rival has to win again first, which the handler shows by its next call. */
-  hasLostBefore({ name }: Call): boolean {
-    const { age, choices, suspension } = this.attempt;
-    if (!choices.earlier.has(name) || !this.#handles.get(name)?.promise?.isInRace) return false;
-    return age < Math.max(RIVAL_WITHIN, suspension.outsideWithin) && choices.wasOvertaken(name);
-  }
-
-  /** I3. The loser of a race stays open unless its signal is aborted. */
+  /** I2. The loser of a race stays open unless its signal is aborted. */
   checkRivals(): void {
     const { choices, delivery } = this.attempt;
     for (const { fields: { name, types, subject, since_ms }, turn, handle } of this.#made) {
@@ -181,6 +171,15 @@ export class LooseEnds {
         `its signal after the race, and requeue the task with --from-step ${shellWord(old)}`);
     }
   }
+}
+
+/** It reads private marks of Node.js, also on the signals that AbortSignal.any has combined. */
+function isTimeout(signal: AbortSignal): boolean {
+  const marks = new Map(Object.getOwnPropertySymbols(signal)
+    .map((key) => [key.description, Reflect.get(signal, key) as unknown]));
+  const sources = [...(marks.get("kSourceSignals") ?? []) as Iterable<WeakRef<AbortSignal>>];
+  return marks.get("kTimeout") === true ||
+    sources.flatMap((each) => each.deref() ?? []).some(isTimeout);
 }
 
 function isLost({ promise }: Handle): boolean {

@@ -1,24 +1,26 @@
 // When a run is suspended, and what follows if its handler did not only wait.
 //
-// As in Python, a run only waits while it has an open wait and runs no step. What else its handler
-// awaits plays no part. But JavaScript cannot cancel a handler, so one that had a timer or I/O
-// beside its waits goes on after the suspension, which is proof of that work.
+// As in Python, a run only waits while it has an open wait and runs no step, and it looks at its
+// timers first. Which promises its handler awaits plays no part. JavaScript cannot cancel a
+// handler, so one that had other work beside its waits goes on later, which is proof of that work.
 //
 // Invariants:
 //   I1  A handler that goes on wakes its task. The next run on this worker is not suspended early.
 //   I2  If that run does not get as far, it is refused, since every run would lose that work.
 //   I3  Work that `task.signal` has ended is only woken, and only if it was ended early.
+//   I4  No run is suspended while a long timer of its handler is pending.
 
 import { isDeepStrictEqual } from "node:util";
 import type { Build } from "../deploys/build.js";
 import { cut, isPassing, NoQuorum, reasonOf, Unknown } from "../errors.js";
 import type { WokenTasks } from "../generated/routes.js";
-import { nextTick } from "../host.js";
+import { nextTick, performance } from "../host.js";
 import { LAST_PAUSE, pause } from "../timing.js";
 import type { Attempt } from "./attempt.js";
 
 /** The default of `suspendAfter`, and the least time that work outside steps gets. */
 export const SUSPEND_AFTER = 10_000;
+const TIMERS_WITHIN = 60_000; // a hand-over starts a timer again, so a longer one might never fire
 // Further waiting runs of a skill are suspended early, because each has a connection.
 const LENT_MAX = 64;
 const REMEMBERED_MAX = 10_000; // woken tasks, which may go to other workers
@@ -68,6 +70,28 @@ export class Suspension {
     const hasOtherWork = this.#earlier || unwoken.has(build) || loose.limitedWait !== undefined;
     if (hasOtherWork) return this.outsideWithin;
     return slots.lent > LENT_MAX ? 0 : suspendAfter;
+  }
+
+  /** The time for which a run that only waits may stay for its timers. */
+  get timersWithin(): number {
+    return Math.max(this.outsideWithin, TIMERS_WITHIN);
+  }
+
+  /**
+   * I4. Nothing shows whether a timer limits a wait or is left over, so the run stays until it has
+   * fired, and is refused if that is after `until`. A loop of short timers must not keep it for
+   * ever, so those only prevent an early suspension.
+   */
+  staysForTimer([name = ""]: string[], isEarly: boolean, until: number): boolean {
+    const { attempt, attempt: { timers: { pending } } } = this;
+    const long = pending.filter(({ ms }) => ms > this.outsideWithin);
+    const late = long.find(({ due }) => Math.max(due, performance.now()) > until);
+    if (late) {
+      attempt.refuse(name, `a timer of ${Math.round(late.ms)} ms is pending beside the wait ` +
+        `"${cut(name, 60)}", and a suspension would lose it; use the wait's timeout or ` +
+        "task.sleep, or clear a timer that is left over");
+    }
+    return (isEarly ? pending : long).length > 0;
   }
 
   /** Suspends the run on its open waits, or refuses it. `fields` name them to the node. */

@@ -22,6 +22,7 @@ import { watchRejections } from "../steps/loose_ends.js";
 import { StepLog } from "../steps/step_log.js";
 import type { ErrorClasses } from "../steps/stored_errors.js";
 import { SUSPEND_AFTER } from "../steps/suspension.js";
+import { watchTimers } from "../steps/timers.js";
 import { Task } from "../task.js";
 import { pause } from "../timing.js";
 import { decode, digestOf, encode, isPlain, pathOf, queryOf } from "../values.js";
@@ -121,6 +122,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     [this.#code, this.#identity] = [{ build: build.digest, labels }, identity];
     this.farewell = ["/v1/session/drain", { session: session.id }];
     watchRejections();
+    watchTimers();
   }
 
   override get isIdle(): boolean {
