@@ -86,7 +86,7 @@ FOLDER_BUDGETS = {
     "console": 13_400, "crdt": 12_600, "docs": 36_300, "examples": 2_500, "gossip": 7_500,
     "include": 10_000, "journal": 4_100, "node": 98_100, "packaging": 200, "python": 76_700,
     "quorum": 11_100, "runtime": 22_800, "scripts": 5_800, "server": 25_600, "sim": 40_300,
-    "tests": 112_200, "typescript": 22_700,
+    "tests": 112_200, "typescript": 23_000,
 }
 README_FOLDERS = [
     "base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "server", "cli",
