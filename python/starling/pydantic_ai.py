@@ -109,6 +109,7 @@ async def _tool_step(
             step.is_tool = True
             if current := agent_steps.current.get():
                 current[0].tools.add(step)
+        await agent_steps.before_tool(task)
         # Parallel calls would count each other's requests in the shared object.
         before, ctx.usage, has_run = copy.deepcopy(shared), copy.deepcopy(shared), True
         try:
@@ -354,8 +355,10 @@ class _Toolset(AbstractToolset[Any]):
         definition, task = self._definitions[name], current_task()
         step = task._log.name_of_call(name, scope()) if task and scope() else None
 
-        def call() -> Awaitable[tuple[str, bool]]:
-            return self._selection.call(definition, tool_args, step)
+        async def call() -> tuple[str, bool]:
+            if task and step and not definition.skill:
+                await agent_steps.before_tool(task)
+            return await self._selection.call(definition, tool_args, step)
 
         if task and step and not definition.skill:
             text, is_error = await agent_steps.step(task, step, call)

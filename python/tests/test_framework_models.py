@@ -207,6 +207,25 @@ async def test_task_is_not_repeatable_after_a_tool_call(desk: Desk) -> None:
         await mesh.result(desk.skill)
 
 
+async def test_task_is_not_repeatable_while_its_first_tool_runs(
+    desk: Desk, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """After a crash, a fresh start would get other tool calls, with other idempotency keys."""
+    seen: list[bool] = []
+
+    def pay(number: int) -> str:
+        """Pays."""
+        with starling.connect_sync("bank", node=desk.node.address(1)) as bank:
+            seen.append(bank.task(desk.skill).repeatable)
+        return "paid"
+
+    monkeypatch.setitem(globals(), "pay", pay)
+    async with desk.worker() as (mesh, endpoint):
+        endpoint.calls = 1
+        await desk.ask(mesh)
+    assert seen == [False]
+
+
 @pytest.mark.parametrize("is_hosted", [False, True])
 @pytest.mark.parametrize("framework", ["openai_agents", "pydantic_ai"])
 async def test_request_is_repeatable_unless_it_has_hosted_tools(

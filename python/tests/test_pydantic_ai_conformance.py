@@ -12,6 +12,7 @@ from pydantic_ai import Agent
 from pydantic_ai.durable_exec.conformance import DurableEngineSuite, EngineRun
 
 import starling
+from starling.adapters.agent_steps import TOOLS
 from starling.pydantic_ai import Durability
 from starling.steps.stored_errors import replayed_error
 from starling.testing import PrivateMesh
@@ -73,8 +74,9 @@ class Engine:
         async with self._node.connect() as mesh:
             mesh.skill("conformance")(handler)
             await mesh.offer("conformance", within=60)
-            # The listing also has the steps that only failed.
-            run.units = [each.name for each in (await mesh.task(run.id)).steps if each.bytes]
+            # The listing also has the steps that only failed, and one that is not the agent's.
+            listed = (await mesh.task(run.id)).steps
+            run.units = [each.name for each in listed if each.bytes and each.name != TOOLS]
         return run
 
 

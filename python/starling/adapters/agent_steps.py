@@ -19,6 +19,7 @@ from contextlib import AbstractContextManager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from ..steps.call_hooks import setting
 from ..steps.closing import LateWork
@@ -33,6 +34,9 @@ from .outages import note_failure
 # that count cannot end them.
 DISCARDS_MAX = 4
 ROUNDS_OF_LIFE = 1 << 16  # an epoch begins with its round, and a requeue starts the next life
+TOOLS = "starling/tools"
+
+_bindings: WeakKeyDictionary[object, asyncio.Task[None]] = WeakKeyDictionary()  # by step log
 
 
 @dataclass(slots=True)
@@ -159,6 +163,27 @@ def asks_for_effects(settings: Mapping[str, Any]) -> bool:
         else name.endswith(endings) and bool(value)
         for name, value in settings.items()
     )
+
+
+async def before_tool(task: Task[Any]) -> None:
+    """Records that a tool may have begun, because an interrupted step leaves no record.
+
+    A fresh start would ask the model again, and the calls of its new answer would have other keys.
+    """
+    log = task._log
+
+    async def store() -> None:
+        await log._executor._store({"name": TOOLS, "value": None, "took_ms": 0})
+
+    async def bind() -> None:
+        if log not in _bindings and TOOLS not in log.recorded:  # parallel calls share the write
+            _bindings[log] = log.link.delivery.spawn(store())
+            _bindings[log].add_done_callback(lambda _: _bindings.pop(log))
+        if log in _bindings:
+            await asyncio.shield(_bindings[log])
+
+    if log.link.epoch and TOOLS not in log.recorded:  # a fake task has no epoch
+        await in_loop(worker_loop(), bind())
 
 
 async def let_tools_finish(task: Task[Any], run: AgentRun) -> None:

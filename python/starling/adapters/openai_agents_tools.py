@@ -41,6 +41,7 @@ async def call_tool(
 
     async def body() -> Document:
         nonlocal has_run
+        await agent_steps.before_tool(run.task)
         has_run = True
         return await context_changes.with_changes(
             run.task, context.context, lambda: _run(run, tool, context, invoke)
