@@ -25,6 +25,7 @@ import type { Stored } from "./stored.js";
 import { digestOf, encode, wellFormed } from "./values.js";
 
 const SKILL_IN_NAME = 48; // characters of a skill in the automatic name of a subtask
+const TOOLS = "starling/tools";
 
 export interface StepOptions<T> extends Returns<T>, Abortable {
   /** How often the step is tried, in all runs together, before it throws `StepFailed`. */
@@ -108,6 +109,7 @@ export class Task {
   readonly #log: StepLog;
   readonly #names = new Map<string, number>(); // the uses of each automatic name
   readonly #beforeSave: Set<string>; // the automatic names from before the last save
+  #binding?: Promise<unknown>;
 
   /** @internal */
   constructor(log: StepLog) {
@@ -403,6 +405,22 @@ export class Task {
 
   #signature(): { agent: string; trace?: string } {
     return { agent: this.#log.attempt.worker.agent, trace: traceOf(this.#log.scope) };
+  }
+
+  /**
+   * Records that a tool may have begun, because an interrupted step leaves no record. A fresh start
+   * would ask the model again, and the calls of its new answer would have other keys.
+   *
+   * @internal
+   */
+  async beforeTool(): Promise<void> {
+    const { attempt, executor: { sent }, recorded } = this.#log;
+    if (recorded.has(TOOLS)) return;
+    sent.set(TOOLS, "null");
+    await (this.#binding ??= attempt.store("step", { name: TOOLS, value: null, took_ms: 0 })
+      .finally(() => (this.#binding = undefined)));
+    sent.delete(TOOLS);
+    recorded.set(TOOLS, { name: TOOLS, kind: "step", value: null });
   }
 
   /**

@@ -175,3 +175,81 @@ test("an approved tool runs once, although each run makes new ids for approvals"
   assert.deepEqual([await task.run(handler), await task.run(handler)], ["Paid.", "Paid."]);
   assert.deepEqual([paid, requests.length], [1, 2]);
 });
+
+test("a task cannot start afresh once its first tool has begun", async (t) => {
+  const { model } = await serveModel(t, () => [["pay", {}], ["pay", {}]]);
+  const seen: unknown[] = [];
+  const execute = async () => {
+    seen.push((await mesh.task("payout")).repeatable);
+    return { id: 5n }; // the step then has no result either
+  };
+  const agent = agentAt(t, nodes.address());
+  const tools = { pay: tool({ inputSchema, execute }) };
+  agent.skill("payout", asking(new ToolLoopAgent({ model, tools })));
+  await agent.start();
+  await assert.rejects(mesh.offer("payout", "Pay.", { id: "payout" }), /is not JSON/);
+  seen.push((await mesh.task("payout")).repeatable);
+  assert.deepEqual(seen.map(Boolean), [false, false, false]);
+});
+
+test("a timeout or an abort ends a replay where it has ended the first run", async (t) => {
+  const { model, requests } = await serveModel(t, () => [["pay", {}]]);
+  let [abort, paid] = [(): void => undefined, 0];
+  const signalFor = (name: string) => {
+    const controller = new AbortController();
+    abort = () => controller.abort(new DOMException("stop", name));
+    return controller.signal;
+  };
+  t.mock.method(AbortSignal, "timeout", () => signalFor("TimeoutError"));
+  const pay = tool({
+    inputSchema,
+    execute(_, { abortSignal }) {
+      abort();
+      return (paid += Number(abortSignal?.aborted));
+    },
+  });
+  const cases: [name: string, settings: object, call: () => object][] = [
+    ["AbortError", {}, () => ({ abortSignal: signalFor("AbortError") })],
+    ["TimeoutError", {}, () => ({ timeout: 60_000 })],
+    ["TimeoutError", { timeout: { stepMs: 60_000 } }, () => ({})],
+  ];
+  for (const [index, [name, settings, call]] of cases.entries()) {
+    const agent = new ToolLoopAgent({ model, tools: { pay }, ...settings });
+    const handler = async (prompt: string, task: Task) => {
+      const why = await durable(task, agent).generate({ prompt, ...call() }).catch((x) => x.name);
+      return [why, await task.step("tell", () => why)];
+    };
+    const task = new FakeTask("Pay.");
+    for (let run = 0; run < 2; run++) assert.deepEqual(await task.run(handler), [name, name]);
+    assert.deepEqual([paid, requests.length], [index + 1, index + 1]);
+  }
+});
+
+test("a signal that is aborted only in a replay does not undo a recorded run", async (t) => {
+  const { model } = await serveModel(t, (_, n) => (n === 1 ? [["pay", {}]] : "Paid."));
+  const tools = { pay: tool({ inputSchema, execute: () => 1 }) };
+  const [agent, caller] = [new ToolLoopAgent({ model, tools }), new AbortController()];
+  const handler = async (prompt: string, task: Task) =>
+    (await durable(task, agent).generate({ prompt, abortSignal: caller.signal })).text;
+  const task = new FakeTask("Pay.");
+  await task.run(handler);
+  caller.abort();
+  assert.equal(await task.run(handler), "Paid.");
+});
+
+test("a tool's result arrives whole, or is refused", async (t) => {
+  const { model } = await serveModel(t, ({ messages }) => messages[2]?.content ?? [["get", {}]]);
+  const resultOf = (value: unknown) => {
+    const tools = { get: tool({ inputSchema, execute: () => ({ value }) }) };
+    return new FakeTask("Hi").run(asking(new ToolLoopAgent({ model, tools })));
+  };
+  for (const value of [new Map([[1, 2]]), new Set([1]), new Error("x"), Promise.resolve(1)]) {
+    await assert.rejects(resultOf(value), new RegExp(`"get".*type ${value.constructor.name}`));
+  }
+  class Price {
+    readonly #cents = 5;
+    get cents() { return this.#cents; }
+  }
+  assert.equal(await resultOf([new Price(), new Date(0), new Float32Array([1])]),
+    '{"value":[{"cents":5},"1970-01-01T00:00:00.000Z",[1]]}');
+});

@@ -37,7 +37,15 @@ function deploy(agent: string, skills: Record<string, string>): string {
   writeFileSync(file, `import { writeFileSync } from "node:fs";
     import { z } from "${import.meta.resolve("zod")}";
     import { Agent, Decline } from "${new URL("../../dist/index.js", import.meta.url).href}";
+    import { ToolLoopAgent } from "${import.meta.resolve("ai")}";
+    import { MockLanguageModelV3 } from "${import.meta.resolve("ai/test")}";
+    import { durable } from "${new URL("../../dist/ai/index.js", import.meta.url).href}";
     const agent = new Agent("${agent}");
+    const modelOf = (modelId) => new MockLanguageModelV3({ modelId, doGenerate: ({ prompt }) => ({
+      content: prompt.at(-1).role === "tool" ? [] :
+        [{ type: "tool-call", toolCallId: "1", toolName: "pay", input: '{"n": 12}' }],
+      finishReason: { unified: "tool-calls" }, usage: { inputTokens: {}, outputTokens: {} },
+    }) });
     const add = (key, n) => agent.mesh.publish("${agent}." + key, n).then(() => n);
     ${declarations.join("\n")}
     await agent.run();`);
@@ -142,6 +150,42 @@ test("each kind of change gets its verdict, and no effect happens", async (t) =>
   assert.deepEqual(Object.fromEntries(verdicts), { ...code(([x]) => x), removed: "unknown" }, out);
   assert.deepEqual([report.accepted, existsSync(touched)], [null, false]);
   assert.deepEqual([await countOf("mall.outside"), await countOf("mall.audited")], [0, 0]);
+});
+
+test("replay accepts no record that may now mean something else", async (t) => {
+  const run = (instructions: string) => `await durable(task, new ToolLoopAgent({
+    instructions: "${instructions}", model: modelOf("small"), tools: { pay: {
+      inputSchema: z.object({ n: z.number() }), execute: ({ n }) => n + 1 } },
+    })).generate({ prompt: "order 17" });`;
+  const [first, second] = [run("Is it spam?"), run("Is it German?")];
+  const helper = "const step = (name, work) => task.step(name, () => work());";
+  const loop =
+    'for (const [i, to] of ["ann", "bob"].entries()) await task.step("p" + i, () => to);';
+  const edits: Record<string, [old: string, from: string, to: string, line: string]> = {
+    untouched: [first + loop, "await durable", `${AUDIT} await durable`, 'adds +"audit"'],
+    swapped: [first + second, first + second, second + first, 'keeps +"agent.model"'],
+    instructed: [first, "spam", "safe", 'keeps +"agent.model"'],
+    remodelled: [first, "small", "large", 'keeps +"agent.model"'],
+    retooled: [first, "n + 1", "n + 2", 'keeps +"agent.pay"'],
+    rescaled: [first, "z.number()", "z.number().transform((x) => x * 9)", 'keeps +"agent.pay"'],
+    prompted: [first, "order 17", "order 18", 'replaces .*"agent" gets another prompt'],
+    wrapped: [`${helper} await step("q", () => 12);`, "12", "1200", 'keeps +"q"'],
+    bound: ['await task.step("q", (() => 12).bind(null));', "12", "9", "keeps .*be compared"],
+    reordered: [loop, '"ann", "bob"', '"bob", "ann"', 'keeps +"p0", "p1"'],
+    transformed: [
+      'await task.step("q", () => 12, { returns: z.number() });', "z.number()",
+      "z.number().transform((cents) => cents / 100)", 'keeps +"q"',
+    ],
+  };
+  const code = (pick: (edit: (typeof edits)[string]) => string) =>
+    Object.fromEntries(Object.entries(edits).map(([name, edit]) => [name, pick(edit) + WAIT]));
+  await begin(t, "desk", code(([old]) => old));
+  const file = deploy("desk", code(([old, from, to]) => old.replace(from, to)));
+  const { out, log } = await replay(file, "--accept");
+  const wrong = Object.entries(edits).filter(([name, [, , , line]]) =>
+    !new RegExp(`^${name}: .*\\n +1 +${line}`, "m").test(out));
+  assert.deepEqual(wrong.map(([name]) => name), [], out + log);
+  assert.match(out, /nothing is accepted/);
 });
 
 test("replay exits with 2 if the program ends early, or starts no such agent", async (t) => {

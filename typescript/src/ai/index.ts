@@ -28,6 +28,14 @@ export interface Generating {
 
 type Settings = ToolLoopAgentSettings;
 type Call = Parameters<NonNullable<Settings["prepareCall"]>>[0];
+type Timeout = number | { totalMs?: number; stepMs?: number };
+
+interface Arguments {
+  prompt?: unknown;
+  messages?: unknown;
+  abortSignal?: AbortSignal;
+  timeout?: Timeout;
+}
 
 /**
  * Makes each model request and each tool call of a `ToolLoopAgent` a step of the task.
@@ -51,14 +59,15 @@ export function durable<Agent extends Generating>(
   if (budget !== undefined && (typeof budget !== "string" || !budget)) {
     throw new Invalid("the option budget is the name of a limit", { field: "budget" });
   }
-  const generate = async (call: { prompt?: unknown; messages?: unknown }): Promise<unknown> => {
+  const generate = async ({ abortSignal, timeout, ...call }: Arguments): Promise<unknown> => {
     const label = agent.id ?? "agent";
     const input = digestOfInput(call.prompt ?? call.messages);
     const name = task.automaticName(label, input, `this run of the agent "${label}"`);
     const budgets = new Set([...(enclosingTool.getStore()?.budgets ?? []), budget ?? []].flat());
-    const run: Run = { task, label, name, budgets: [...budgets], stream };
+    const signals = { caller: abortSignal };
+    const run: Run = { task, label, name, budgets: [...budgets], stream, signals };
     const prepareCall = async (given: Call) =>
-      durableCall(run, { ...((await settings.prepareCall?.(given)) ?? given) });
+      durableCall(run, { ...((await settings.prepareCall?.(given)) ?? given) }, timeout);
     const own = { settings: { value: { ...settings, prepareCall } } };
     const result = await (Object.create(agent, own) as Agent).generate(call as never);
     if (run.failure) throw run.failure.error;
@@ -67,17 +76,28 @@ export function durable<Agent extends Generating>(
   return { generate };
 }
 
-function durableCall(run: Run, call: Settings): Settings {
+function durableCall(run: Run, call: Settings, given?: Timeout): Settings {
+  const [{ signals }, timeout = {}] = [run, given ?? call.timeout];
+  const { totalMs, stepMs, ...others } =
+    typeof timeout === "number" ? { totalMs: timeout } : timeout;
+  if (totalMs !== undefined) signals.total = timerOf(totalMs);
   return {
     ...call,
+    timeout: others,
     maxRetries: 0, // the mesh retries, and needs no worker meanwhile
     tools: call.tools && durableTools(run, call.tools),
     prepareStep: async (step) => {
       if (run.failure) throw run.failure.error;
+      if (stepMs !== undefined && !signals.turn?.aborted) signals.turn = timerOf(stepMs);
       const own = await call.prepareStep?.(step);
       return { ...own, model: durableModel(run, resolved(own?.model ?? step.model), call.output) };
     },
   };
+}
+
+/** The timeout belongs to the application, whose fake timers affect it as they do in the SDK. */
+function timerOf(ms: number): AbortSignal {
+  return AbortSignal.timeout(ms); // eslint-disable-line no-restricted-properties
 }
 
 function resolved(model: LanguageModel): Extract<LanguageModel, { specificationVersion: "v3" }> {

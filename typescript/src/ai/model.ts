@@ -6,7 +6,7 @@ import { performance } from "../host.js";
 import type { Fields } from "../options.js";
 import { isPlain } from "../values.js";
 import { signalFor, StreamBroken } from "./outages.js";
-import { eitherSignal, packed, type Run, unpacked } from "./run.js";
+import { packed, type Run, stepFunction, unpacked } from "./run.js";
 
 /** The models of AI SDK 7 have the same form, with further members. */
 type Model = Extract<LanguageModel, { specificationVersion: "v3" }>;
@@ -19,20 +19,25 @@ const MODEL_BYTES = 256; // of its name
 const PIECES = /[^]{1,16000}/gu; // each fits a chunk
 const HALF_PAIR = /[\ud800-\udbff]$/;
 const OF_PROVIDER = /(tools|mcpServers|conversation|conversationId|container)$/i;
+const SAMPLE = JSON.stringify({
+  content: [], finishReason: { unified: "stop" }, usage: { inputTokens: {}, outputTokens: {} },
+  warnings: [],
+});
 
 export function durableModel(run: Run, model: Model, output?: Output.Output): Model {
   const doGenerate = async (request: Request): Promise<Response> => {
     const name = (run.request = run.task.automaticName(`${run.label}.model`, run.name));
-    const text = await run.task.step(name, async ({ signal }) => {
-      const abortSignal = eitherSignal(signal, request.abortSignal);
-      const response = await metered(run, model, { ...request, abortSignal });
+    const work = { data: questionOf(model, request), sample: SAMPLE };
+    const ask = stepFunction(run, work, request.abortSignal, async ({ signal }) => {
+      const response = await metered(run, model, { ...request, abortSignal: signal });
       if (output) await checkOutput(output, response);
       // The bodies repeat the whole conversation, and the headers may have cookies.
       const { id, timestamp, modelId = model.modelId } = response.response ?? {};
       const own = { request: undefined, response: { id, timestamp, modelId } };
       return packed({ sdk: "ai", ...response, ...own });
-    }, { repeatable: hasEffects(request) ? undefined : true });
-    const stored = unpacked<Response>(text);
+    });
+    const repeatable = hasEffects(request) ? undefined : true;
+    const stored = unpacked<Response>(await run.task.step(name, ask, { repeatable }));
     if (stored.response?.timestamp) stored.response.timestamp = new Date(stored.response.timestamp);
     return stored;
   };
@@ -40,6 +45,15 @@ export function durableModel(run: Run, model: Model, output?: Output.Output): Mo
   const own: Omit<Model, "doStream"> =
     { specificationVersion, provider, modelId, supportedUrls, doGenerate };
   return own as Model; // generate() asks for no stream
+}
+
+/** What a response answers, besides the earlier steps of its run. */
+function questionOf({ provider, modelId }: Model, { prompt, responseFormat }: Request): string {
+  const texts = prompt.flatMap(({ role, content }) => {
+    if (role === "system") return content;
+    return role === "user" ? content.flatMap((x) => (x.type === "text" ? x.text : [])) : [];
+  });
+  return JSON.stringify([provider, modelId, texts, responseFormat]);
 }
 
 /** Whether the provider may run tools, or extend a conversation. */

@@ -2,10 +2,13 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { isArrayBuffer, isUint8Array } from "node:util/types";
+import { type Work, WORK } from "../deploys/marks.js";
 import { Invalid } from "../errors.js";
+import { dataKeysOf, memberOf } from "../instances.js";
 import type { Fields } from "../options.js";
+import type { StepContext } from "../steps/executor.js";
 import type { Task } from "../task.js";
-import { digestOf } from "../values.js";
+import { digestOf, isPlain } from "../values.js";
 
 const [BYTES, LINK] = ["starling/bytes", "starling/url"];
 const RANDOM = new Set(["approvalId", "signature"]); // the SDK makes these anew in each run
@@ -20,6 +23,8 @@ export interface Run {
   request?: string;
   budgets: string[];
   stream: boolean;
+  /** The caller's signal and timeouts. The SDK would look at them outside steps, unrecorded. */
+  signals: { caller?: AbortSignal; total?: AbortSignal; turn?: AbortSignal };
   /** The SDK would give this error of a tool to the model, so the run throws it afterwards. */
   failure?: { error: unknown };
 }
@@ -45,13 +50,25 @@ export function toolStep(): ToolStep {
 }
 
 /** A step stores JSON text, because a stored map sorts its keys and has few levels. */
-export function packed(value: unknown): string {
+export function packed(value: unknown, check = (json: unknown) => json): string {
   return JSON.stringify(value, function (this: Fields, key: string, json: unknown) {
     const original = this[key];
     if (original instanceof URL) return { [LINK]: original.href };
     const bytes = isArrayBuffer(original) ? new Uint8Array(original) : original;
-    return isUint8Array(bytes) ? { [BYTES]: Buffer.from(bytes).toString("base64") } : json;
+    return isUint8Array(bytes) ? { [BYTES]: Buffer.from(bytes).toString("base64") } : check(json);
   });
+}
+
+/** Refuses a value of which JSON would keep less than it shows, as the result of any step does. */
+export function whole(value: unknown): unknown {
+  if (typeof value !== "object" || !value || Array.isArray(value)) return value;
+  if (ArrayBuffer.isView(value) && Symbol.iterator in value) return [...(value as Int8Array)];
+  const type = Object.prototype.toString.call(value).slice(8, -1);
+  if (type !== "Object") {
+    throw new TypeError(`a value of the type ${type} cannot be stored; use objects and arrays`);
+  }
+  if (isPlain(value)) return value;
+  return Object.fromEntries(dataKeysOf(value).map((key) => [key, memberOf(value, key)]));
 }
 
 export function unpacked<T>(text: string): T {
@@ -67,6 +84,19 @@ export function digestOfInput(input: unknown): string {
   return digestOf(JSON.stringify(JSON.parse(packed(input ?? null), stable)));
 }
 
-export function eitherSignal(own: AbortSignal, other?: AbortSignal): AbortSignal {
-  return other ? AbortSignal.any([own, other]) : own;
+/**
+ * The function of a step of the run. An abort ends the run only by failing such a step, so a replay
+ * ends at the same place. `given` is the SDK's signal for this call.
+ */
+export function stepFunction(
+  run: Run, work: Work, given: AbortSignal | undefined,
+  body: (context: StepContext) => Promise<string>,
+): (context: StepContext) => Promise<string> {
+  const own = ({ key, signal: step }: StepContext): Promise<string> => {
+    const all = [step, given, ...Object.values(run.signals)].flatMap((each) => each ?? []);
+    const signal = AbortSignal.any(all);
+    signal.throwIfAborted();
+    return body({ key, signal });
+  };
+  return Object.assign(own, { [WORK]: work });
 }

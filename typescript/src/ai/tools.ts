@@ -2,7 +2,7 @@
 
 import type { ToolExecutionOptions, ToolSet } from "ai";
 import { isSignal, reasonOf, Reject, StarlingError, withoutSecrets } from "../errors.js";
-import { eitherSignal, enclosingTool, packed, type Run, unpacked } from "./run.js";
+import { enclosingTool, packed, type Run, stepFunction, unpacked, whole } from "./run.js";
 
 type Execute = (input: unknown, options: ToolExecutionOptions) => unknown;
 
@@ -16,10 +16,9 @@ interface Outcome {
 
 export function durableTools<Tools extends ToolSet>(run: Run, tools: Tools): Tools {
   return Object.fromEntries(Object.entries(tools).map(([name, tool]) => {
-    const original = tool.execute?.bind(tool) as Execute | undefined;
-    if (!original) return [name, tool];
+    if (!tool.execute) return [name, tool];
     const execute: Execute = async (input, options) => {
-      const outcome = await record(run, name, options, (own) => original(input, own), input)
+      const outcome = await record(run, name, tool as { execute: Execute }, input, options)
         .catch((error: unknown) => {
           run.failure ??= { error };
           throw error;
@@ -32,22 +31,25 @@ export function durableTools<Tools extends ToolSet>(run: Run, tools: Tools): Too
 }
 
 async function record(
-  run: Run, tool: string, options: ToolExecutionOptions,
-  execute: (options: ToolExecutionOptions) => unknown, input: unknown,
+  run: Run, tool: string, original: { execute: Execute }, input: unknown,
+  options: ToolExecutionOptions,
 ): Promise<Outcome> {
   const { task, budgets } = run;
   const call = [run.name, run.request, options.toolCallId];
   const name = task.automaticName(`${run.label}.${tool}`, call);
-  return unpacked(await task.step(name, async ({ key, signal }) => {
-    const abortSignal = eitherSignal(signal, options.abortSignal);
+  const work = { run: original.execute, data: textOf(input), sample: packed({ output: null }) };
+  const use = stepFunction(run, work, options.abortSignal, async ({ key, signal }) => {
+    await task.beforeTool();
+    signal.throwIfAborted();
     const outcome = await enclosingTool.run({ step: { task, name, key }, budgets }, () =>
-      outcomeOf(() => execute({ ...options, abortSignal }), abortSignal));
+      outcomeOf(() => original.execute(input, { ...options, abortSignal: signal }), signal));
     try {
-      return packed({ tool, arguments: textOf(input), ...outcome });
+      return packed({ tool, arguments: work.data, ...outcome }, whole);
     } catch (cause) { // another attempt would only repeat the tool's effect
       throw new Reject(`the result of the tool "${tool}" is not JSON: ${reasonOf(cause)}`);
     }
-  }));
+  });
+  return unpacked(await task.step(name, use));
 }
 
 /** A tool's own error is a result for the model. Those of Starling are meant for the task. */

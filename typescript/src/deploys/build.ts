@@ -8,6 +8,7 @@ import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { framesBelow } from "../scope.js";
 import { digestOf, encode } from "../values.js";
+import { Dependencies } from "./dependencies.js";
 
 /** How a call differs from the record: it takes one over, runs anew, or was added. */
 export type Remedy = "reuse" | "repeat" | "add";
@@ -20,11 +21,23 @@ export class Build {
   readonly digest: string;
   /** The classes after `instanceof`. */
   readonly testedClasses: Set<string>;
+  readonly #digests = new Map<string, string | undefined>(); // by the texts of functions
+  #dependencies?: Dependencies;
 
-  /** `texts` are the code. */
-  constructor(texts: string[], version = "") {
+  /** `texts` are the code, and the first is that of the handler. */
+  constructor(private readonly texts: string[], version = "") {
     this.digest = digestOf(encode([texts.map((text) => digestOf(text)).sort(), version]), 12);
     this.testedClasses = new Set(texts.flatMap((text) => matchesIn(text, TESTED)));
+  }
+
+  /** It covers the code that the function uses. There is none if the sources do not show that. */
+  digestOfFunction(run: unknown, option = ""): string | undefined {
+    const key = `${option} ${String(run)}`;
+    if (!this.#digests.has(key)) {
+      const parts = (this.#dependencies ??= new Dependencies(this.texts)).of(String(run), option);
+      this.#digests.set(key, parts && digestOf(JSON.stringify(parts)));
+    }
+    return this.#digests.get(key);
   }
 }
 

@@ -5,6 +5,7 @@
 import type { NewWait, TaskStepKind } from "../generated/routes.js";
 import type { Fields } from "../options.js";
 import { digestOf, encode } from "../values.js";
+import type { Build } from "./build.js";
 
 const ASKED_BYTES = 15 * 1024; // the value of a choice has at most 16 KiB
 
@@ -14,7 +15,7 @@ export interface Mark {
   /** The part of that data which messages quote. */
   asked?: Fields;
   repeatable?: boolean;
-  /** A digest of a step's function, or of any other call's data. Only `replay` compares it. */
+  /** A digest of a step's code, if that is known, or of any other call's data, for `replay`. */
   code?: string;
 }
 
@@ -31,12 +32,29 @@ export function isInternal(name: string, kind: TaskStepKind): boolean {
   return name.startsWith("starling/") || (isDerived && /sleep|lock|reservation/.test(kind));
 }
 
-const digests = new Map<string, string>(); // by the texts of the program's functions
+/** What a step of this package does for the application, which its own function does not show. */
+export interface Work {
+  /** The application's function. */
+  run?: unknown;
+  data: string;
+  /** A result that `replay` may invent. */
+  sample: unknown;
+}
 
-export function markOfStep(run: unknown, repeatable?: boolean): Mark {
-  const text = String(run);
-  if (!digests.has(text)) digests.set(text, digestOf(text));
-  return { code: digests.get(text), repeatable };
+/** The member of a step's function with its Work. A bundle has its own copy of this module. */
+export const WORK = Symbol.for("starling.work");
+
+export function workOf(run: unknown): Work | undefined {
+  return Reflect.get(Object(run), WORK) as Work | undefined;
+}
+
+export function markOfStep(
+  build: Build, run: unknown, { returns, repeatable }: { returns?: unknown; repeatable?: boolean },
+): Mark {
+  const work = workOf(run);
+  if (!work) return { code: build.digestOfFunction(run, returns ? "returns" : ""), repeatable };
+  const code = work.run ? build.digestOfFunction(work.run) : "none";
+  return { code: code && digestOf(code + work.data), repeatable };
 }
 
 export function markOf(wait: NewWait): Mark {

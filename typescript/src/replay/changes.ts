@@ -99,7 +99,10 @@ export class Changes {
       if (record.owed && !this.#made.has(name)) this.#needed = this.#invented.length;
       this.#made.add(name);
       const isDeclared = this.#isReused(name) || !this.isDeploy;
-      if (!isDeclared && isEdited(call, record)) this.edited.push(quoted(name));
+      if (!isDeclared && mayBeEdited(call, record)) {
+        const isCompared = call.mark.code && markIn(record).code;
+        this.edited.push(quoted(name) + (isCompared ? "" : " (its code cannot be compared)"));
+      }
     } else if (!isInternal(name, call.kind)) {
       this.#new.set((this.#lastNew = name), call);
     } else if (call.kind === "lock" && before && this.isDeploy) {
@@ -134,6 +137,7 @@ export class Changes {
   /** The verdict if the pass could not go on. */
   unknown(detail: string): Verdict {
     const added = this.#undeclared([...this.#new.keys()]);
+    detail = [...this.#newInputs(), detail].join("; ");
     return { verdict: "unknown", detail, choices: [this.#declared(added, [])] };
   }
 
@@ -156,11 +160,20 @@ export class Changes {
     if (lost) {
       verdict = made ? "replaces" : "drops";
       detail = lost + (made && ` with ${made}`) + (kept && `, and keeps ${kept}`);
+      detail = [detail, ...this.#newInputs()].join("; ");
     } else if (!kept && this.#inEndedLock) {
       return { verdict: "stops", detail: this.#inEndedLock, choices };
     }
     if (this.#inEndedLock) detail += `; it ${this.#inEndedLock}`;
     return { verdict, detail, choices };
+  }
+
+  /** The input is part of the names of an agent's requests, so another one makes a new run. */
+  #newInputs(): string[] {
+    const left = [...this.#records.values()].filter((x) => x.owed && !this.#made.has(x.name));
+    return [...new Set([...this.#new.keys()].map(labelOf))]
+      .filter((label) => label.endsWith(".model") && left.some((x) => labelOf(x.name) === label))
+      .map((label) => `the agent "${label.replace(/\.model$/, "")}" gets another prompt`);
   }
 
   /** The new calls that may be the missing ones. Only a person knows whether they are. */
@@ -183,7 +196,9 @@ export class Changes {
 
   #renamed(renames: Map<string, string>, added: string[], missing: string[]): Choice {
     const heirs = [...renames.values()];
-    const dropped = missing.filter((name) => !renames.has(name));
+    const reused = [...renames.keys()].filter(labelOf).map((name) => this.#patternFor(name));
+    const dropped =
+      missing.filter((name) => !renames.has(name) && !reused.includes(this.#patternFor(name)));
     const rest = this.#declared(added.filter((name) => !heirs.includes(name)), dropped);
     return rest.concat([...renames].flatMap((pair): Choice => {
       const patterns = pair.map((name) => this.#patternFor(name));
@@ -254,10 +269,11 @@ function markIn(record?: RecordedCall): Judged {
 }
 
 /** A finished step without a digest may be edited too. */
-function isEdited({ kind, mark }: Wanted, record: RecordedCall): boolean {
+function mayBeEdited({ kind, mark }: Wanted, record: RecordedCall): boolean {
   const old = markIn(record);
-  if (labelOf(record.name) || isInternal(record.name, kind) || old.code === mark.code) return false;
+  if (isInternal(record.name, kind) || (mark.code && old.code === mark.code)) return false;
   if (kind === "step") return record.has_result || record.failed || old.receipts !== undefined;
+  if (labelOf(record.name)) return false;
   return old.code !== undefined && !(kind === "sleep" && record.has_result);
 }
 

@@ -5,7 +5,7 @@
 
 import type { Declaration } from "../declarations.js";
 import { type Observer, observers } from "../deploys/holding.js";
-import type { Wanted } from "../deploys/marks.js";
+import { type Wanted, WORK, workOf } from "../deploys/marks.js";
 import { Invalid } from "../errors.js";
 import type { NewWait, TaskStep } from "../generated/routes.js";
 import type { Fields, Schema } from "../options.js";
@@ -156,13 +156,17 @@ export class DryNode extends StandIn implements Observer {
         invent();
       });
     });
-    dry.toString = () => String(run);
+    const work = workOf(run);
+    Object.assign(dry, { toString: () => String(run), [WORK]: work });
     const standard = options.returns?.["~standard"];
     const validate = (value: unknown) => (isInvented ? { value } : standard?.validate(value));
     const returns = standard && ({ "~standard": { ...standard, validate } } as Schema);
     // Unlike an async function, `then` lets the worker see a race around the step.
     return step(name, dry, { ...options, returns, runLimit: undefined })
-      .then((value) => (isInvented && this.truth ? placeholder() : value));
+      .then((value) => {
+        if (isInvented && work) return work.sample;
+        return isInvented && this.truth ? placeholder() : value;
+      });
   }
 
   async #await(names: string[], signal?: AbortSignal): Promise<object> {

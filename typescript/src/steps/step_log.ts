@@ -91,8 +91,8 @@ export class StepLog {
   /** One try of a step. */
   step<T>(name: string, run: StepFunction<unknown>, options: Try<T>): Promise<T> {
     const { scope } = this;
-    const { returns, signal, repeatable } = options;
-    const mark = markOfStep(run, repeatable);
+    const { returns, signal } = options;
+    const mark = markOfStep(this.attempt.worker.build, run, options);
     // The delivery starts the function, which must see the caller's other AsyncLocalStorages too.
     const caller = new AsyncResource("starling.step");
     const read = ({ value }: Result) => validated(returns, value, `the result of "${name}"`);
