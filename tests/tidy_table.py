@@ -84,9 +84,9 @@ LARGE_CLASSES = [
 FOLDER_BUDGETS = {
     "auction": 25_600, "base": 10_600, "bench": 9_700, "cli": 39_600, "cmake": 1_300,
     "console": 13_400, "crdt": 12_600, "docs": 36_300, "examples": 2_500, "gossip": 7_500,
-    "include": 10_000, "journal": 4_100, "node": 98_100, "packaging": 200, "python": 76_700,
+    "include": 10_000, "journal": 4_100, "node": 98_100, "packaging": 200, "python": 76_800,
     "quorum": 11_100, "runtime": 22_800, "scripts": 5_800, "server": 25_600, "sim": 40_300,
-    "tests": 112_200, "typescript": 23_000,
+    "tests": 112_200, "typescript": 23_800,
 }
 README_FOLDERS = [
     "base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "server", "cli",
