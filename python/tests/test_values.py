@@ -10,6 +10,7 @@ import random
 import struct
 import subprocess
 from collections.abc import Awaitable, Callable
+from types import GenericAlias
 from typing import Any
 
 import pytest
@@ -57,9 +58,7 @@ REFUSED = [
     ({"a": {1, 2}}, TypeError, "set"),
     ({"a": 2**63}, starling.NumberInexact, "9223372036854775808"),
     ({"a": -(10**5000)}, starling.NumberInexact, "bits"),
-    ({"a": "\ud800"}, starling.TextNotUtf8, "ud800"),
-    ({"\ud83d\ude00": 1}, starling.TextNotUtf8, "ud83d"),
-    ({"a": "\udcc3\udca9"}, starling.TextNotUtf8, "udcc3"),  # these two bytes spell "é"
+    (dict.fromkeys(["a\ud83c", "a\ud83d"]), starling.TextNotUtf8, "two keys"),
     ({"a": nested(15)}, starling.ValueTooDeep, "15"),
     ({"a": nested(200)}, starling.ValueTooDeep, "15"),
     ({"a": circular()}, starling.ValueTooDeep, "15"),
@@ -292,3 +291,17 @@ def test_long_strings_are_encoded_as_the_json_module_does() -> None:
 @pytest.mark.parametrize("text", ["=", "AAAA=", "AAAA====", "AAAAAP9=", "AAAAAB==", "AA==AAAA"])
 def test_base64_that_is_not_canonical_stays_a_map(text: str) -> None:
     assert from_json(json.dumps({"$base64": text}).encode()) == {"$base64": text}
+
+
+async def test_a_worker_whose_schema_is_too_deep_for_the_node_serves(dev: PrivateMesh) -> None:
+    def count(data: Any) -> int:
+        return len(data)
+
+    deep: Any = int
+    for _ in range(17):
+        deep = GenericAlias(list, deep)
+    count.__annotations__["data"] = deep
+    async with starling.connect("ann") as mesh:
+        mesh.skill(name := next(NAMES))(count)
+        await mesh.ready()
+        assert await mesh.offer(name, [[]]) == 1

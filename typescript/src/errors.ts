@@ -6,27 +6,28 @@ import {
   NodeUnreachable, NotFound, Overloaded, TimedOut, Unknown,
 } from "./generated/errors.js";
 import type { Error as ErrorDocument } from "./generated/routes.js";
-import { checkOptions, type Duration, milliseconds } from "./options.js";
+import { shareClass, TextDecoder } from "./host.js";
+import { checkOptions, type Duration, limitOf, milliseconds } from "./options.js";
 import { StarlingError } from "./starling_error.js";
 
 export * from "./generated/errors.js";
 export { StarlingError };
-
-// A minifier renames classes, but the `name` and `code` of an error come from its class.
-for (const [name, Kind] of Object.entries(generated)) {
-  if (typeof Kind === "function") Object.defineProperty(Kind, "name", { value: name });
-}
 
 /** Throw this in a handler to run it again later. That uses none of its attempts. */
 export class Retry extends Error {
   override readonly name = "Retry";
   /** The delay in milliseconds. With 0, a task waits for its usual backoff. */
   readonly after: number;
+  /** A task without its own `retryFor` is dead-lettered once it has failed for this long. */
+  readonly retryFor?: number;
 
-  constructor(options: { after?: Duration; reason?: string } = {}) {
-    checkOptions("new Retry", options, ["after", "reason"]);
-    super(options.reason ?? "not now");
+  constructor(
+    options: ErrorOptions & { after?: Duration; reason?: string; retryFor?: Duration } = {},
+  ) {
+    checkOptions("new Retry", options, ["after", "reason", "retryFor", "cause"]);
+    super(options.reason ?? "not now", options);
     this.after = milliseconds("after", options.after ?? 0);
+    this.retryFor = limitOf("retryFor", options.retryFor);
   }
 }
 
@@ -52,6 +53,12 @@ export class Decline extends Error {
     super(reason, options);
     this.final = options.final === true;
   }
+}
+
+// The `name` and `code` of an error come from its class.
+const classes = { ...generated, StarlingError, Retry, Reject, Decline };
+for (const [name, Kind] of Object.entries(classes)) {
+  if (typeof Kind === "function") shareClass(name, Kind);
 }
 
 /** Whether the error is meant for the task, so that a step does not retry it. */

@@ -6,7 +6,9 @@ import {
   answerOf, type HumanAnswer, motionOf, type QuestionOptions, type VoteOptions,
 } from "./client/decisions.js";
 import { type Event, eventOf } from "./client/events.js";
-import { type OfferOptions, resultOf, type Skill, termsOf } from "./client/offers.js";
+import {
+  type OfferOptions, resultOf, type Skill, termsOf, type WithoutPayload,
+} from "./client/offers.js";
 import { Invalid } from "./errors.js";
 import type * as api from "./generated/routes.js";
 import {
@@ -19,9 +21,11 @@ import type { Result } from "./steps/call.js";
 import { retried, type StepFunction } from "./steps/executor.js";
 import { RunOutput } from "./steps/output.js";
 import { checkName, type StepLog } from "./steps/step_log.js";
-import { digestOf, encode, type Stored } from "./values.js";
+import type { Stored } from "./stored.js";
+import { digestOf, encode, wellFormed } from "./values.js";
 
 const SKILL_IN_NAME = 48; // characters of a skill in the automatic name of a subtask
+const TOOLS = "starling/tools";
 
 export interface StepOptions<T> extends Returns<T>, Abortable {
   /** How often the step is tried, in all runs together, before it throws `StepFailed`. */
@@ -105,6 +109,7 @@ export class Task {
   readonly #log: StepLog;
   readonly #names = new Map<string, number>(); // the uses of each automatic name
   readonly #beforeSave: Set<string>; // the automatic names from before the last save
+  #binding?: Promise<unknown>;
 
   /** @internal */
   constructor(log: StepLog) {
@@ -149,10 +154,15 @@ export class Task {
     name: string, run: StepFunction<unknown>, options: StepOptions<T> & Required<Returns<T>>,
   ): Promise<T>;
   step<T>(name: string, run: StepFunction<T>, options?: StepOptions<T>): Promise<Stored<T>>;
-  async step(name: string, run: StepFunction<unknown>, options: StepOptions<unknown> = {}) {
+  step(name: string, run: StepFunction<unknown>, options: StepOptions<unknown> = {}) {
+    return this.#log.attempt.loose.hand(() => this.#step(name, run, options));
+  }
+
+  async #step(name: string, run: StepFunction<unknown>, options: StepOptions<unknown>) {
     const known = ["returns", "attempts", "backoff", "runLimit", "repeatable", "signal"];
     checkOptions("task.step", options, known);
     checkFunction(`the step "${name}"`, run);
+    name = wellFormed(name);
     const { attempts, returns, repeatable, signal } = options;
     if (repeatable !== undefined && typeof repeatable !== "boolean") {
       throw new Invalid("the option repeatable is true or false", { field: "repeatable" });
@@ -173,6 +183,7 @@ export class Task {
   /** The idempotency key of a step. Only a deliberate restart of the step changes it. */
   stepKey(name: string): string {
     const { attempt, holding } = this.#log;
+    name = wellFormed(name);
     holding.keysRead.add(name);
     return attempt.choices.keyOf(holding.nameOf(name));
   }
@@ -244,16 +255,20 @@ export class Task {
    *
    * @throws DeadLettered if the subtask fails permanently, and TaskCancelled if it is cancelled.
    */
+  offer<T = unknown>(
+    skill: WithoutPayload<T>, payload?: undefined, options?: SubtaskOptions<T>,
+  ): Promise<T>;
   offer<T = unknown, Payload = unknown>(
-    skill: string | Skill<Payload, T>, payload?: NoInfer<Payload>, options: SubtaskOptions<T> = {},
-  ): Promise<T> {
+    skill: string | Skill<Payload, T>, payload: NoInfer<Payload>, options?: SubtaskOptions<T>,
+  ): Promise<T>;
+  offer<T>(skill: string | Skill<never>, payload?: unknown, options: SubtaskOptions<T> = {}) {
     const read = ({ details, value }: Result, how: Returns<T>) => {
       const name = typeof skill === "string" ? skill : skill.name;
       return resultOf({ ...(details as api.Task), skill: name, result: value }, how);
     };
     return this.#wait(options, read, () => {
       const terms = termsOf("task.offer", skill, payload, options, ["name", "returns"]);
-      const { name = this.#automaticName(terms.skill, terms.payload) } = options;
+      const { name = this.automaticName(terms.skill, terms.payload) } = options;
       return { name, kind: "subtask", task: { ...terms, ...this.#signature() } };
     });
   }
@@ -268,9 +283,13 @@ export class Task {
    * @param key What to lock, in 1 to 200 bytes.
    * @throws TimedOut after the `timeout`. Later runs get the same error.
    */
-  async lock<T>(
+  lock<T>(
     name: string, key: string, body: Body<HeldLock, T>, options: LockOptions = {},
   ): Promise<T> {
+    return this.#log.attempt.loose.hand(() => this.#lock(name, key, body, options));
+  }
+
+  async #lock<T>(name: string, key: string, body: Body<HeldLock, T>, options: LockOptions) {
     checkFunction("task.lock()", body);
     checkOptions("task.lock", options, ["timeout", "signal"]);
     const timeout = milliseconds("timeout", options.timeout);
@@ -278,7 +297,8 @@ export class Task {
       const hint = "wait for a lock for at least 1 second";
       throw new Invalid(`invalid timeout: ${options.timeout}`, { hint, field: "timeout" });
     }
-    return new LockBlock(this.#log, name, key, { timeout, signal: options.signal }).hold(body);
+    const waiting = { timeout, signal: options.signal };
+    return new LockBlock(this.#log, wellFormed(name), wellFormed(key), waiting).hold(body);
   }
 
   /**
@@ -289,15 +309,17 @@ export class Task {
    * @throws LimitReached if the amount is spent, the time has passed, or the holds in the way
    *   cannot end while this task waits.
    */
-  async reserve<T>(
+  reserve<T>(
     name: string, limit: string, amount: number | string, body: Body<Hold, T>,
     options: ReserveOptions = {},
   ): Promise<T> {
-    checkFunction("task.reserve()", body);
-    checkOptions("task.reserve", options, ["timeout"]);
-    const timeout = milliseconds("timeout", options.timeout);
-    const block = new HoldBlock(this.#log, name, limit, amount, timeout);
-    return block.run(() => body(block.hold));
+    return this.#log.attempt.loose.hand(async () => {
+      checkFunction("task.reserve()", body);
+      checkOptions("task.reserve", options, ["timeout"]);
+      const timeout = milliseconds("timeout", options.timeout);
+      const block = new HoldBlock(this.#log, wellFormed(name), limit, amount, timeout);
+      return block.run(() => body(block.hold));
+    });
   }
 
   /**
@@ -347,6 +369,7 @@ export class Task {
    */
   async emit(data: unknown): Promise<void> {
     const { attempt, scope } = this.#log;
+    if (attempt.suspension.dropsChunk()) return;
     const stopped = this.#log.check("task.emit()", scope);
     if (stopped) await stopped;
     let step = scope.step?.call;
@@ -369,30 +392,49 @@ export class Task {
   }
 
   /** `request` checks the call's arguments, and its errors reject the promise. */
-  async #wait<T, R>(
+  #wait<T, R>(
     options: Returns<R> & Abortable, read: (result: Result, how: Returns<R>) => T | Promise<T>,
     request: () => api.NewWait,
   ): Promise<T> {
-    return this.#log.wait(request(), {
+    return this.#log.attempt.loose.hand(async () => this.#log.wait(request(), {
       read: (result) => read(result, options),
       unchecked: options.returns && ((result) => read(result, {})),
       signal: options.signal,
-    });
+    }));
   }
 
   #signature(): { agent: string; trace?: string } {
     return { agent: this.#log.attempt.worker.agent, trace: traceOf(this.#log.scope) };
   }
 
-  /** Stored tasks depend on the form of the name, which is that of the Python client. */
-  #automaticName(skill: string, payload: unknown): string {
+  /**
+   * Records that a tool may have begun, because an interrupted step leaves no record. A fresh start
+   * would ask the model again, and the calls of its new answer would have other keys.
+   *
+   * @internal
+   */
+  async beforeTool(): Promise<void> {
+    const { attempt, executor: { sent }, recorded } = this.#log;
+    if (recorded.has(TOOLS)) return;
+    sent.set(TOOLS, "null");
+    await (this.#binding ??= attempt.store("step", { name: TOOLS, value: null, took_ms: 0 })
+      .finally(() => (this.#binding = undefined)));
+    sent.delete(TOOLS);
+    recorded.set(TOOLS, { name: TOOLS, kind: "step", value: null });
+  }
+
+  /**
+   * Stored tasks depend on the form of the name, which is that of the Python client.
+   *
+   * @internal
+   */
+  automaticName(skill: string, payload: unknown, what = `task.offer("${skill}")`): string {
     const { attempt, failures, scope: { step } } = this.#log;
     const digest = digestOf(encode(step ? [skill, payload, step.call.name] : [skill, payload]));
     const stem = `${Array.from(skill).slice(0, SKILL_IN_NAME).join("")}-${digest}`;
     if (attempt.choices.hasReadSaved && !step && this.#beforeSave.has(stem)) {
       // A run that resumes from the save could not tell whether this call is the earlier one.
-      const message = `task.offer("${skill}") equals a call from before the last save, ` +
-        "so it needs a name";
+      const message = `${what} equals a call from before the last save, so it needs a name`;
       const error = new Invalid(message, { hint: "pass { name: `page-${n}` }", field: "name" });
       failures.set(error, { names: [], isFinal: true });
       throw error;

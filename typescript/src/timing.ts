@@ -2,9 +2,13 @@
 
 import { setMaxListeners } from "node:events";
 import { uptime } from "node:os";
+import { clearTimeout, performance, setImmediate, setTimeout, shared } from "./host.js";
 
 export const LAST_PAUSE = 250;
 const TIMER_MAX = 2 ** 31 - 1; // Node.js fires a longer timer at once
+
+/** The timers of the package, which are no work of the handler in whose scope they start. */
+export const ownTimers = shared("ownTimers", () => new WeakSet<object>());
 
 /** Unlike the pause of Node.js, it throws the signal's own reason. */
 export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
@@ -29,6 +33,7 @@ export function after(ms: number, action: () => void, keepsAlive = true): () => 
   const arm = (left: number): void => {
     const next = left > TIMER_MAX ? () => arm(left - TIMER_MAX) : fire;
     timer = setTimeout(next, Math.max(1, Math.min(left, TIMER_MAX)));
+    ownTimers.add(timer);
     if (!keepsAlive) timer.unref();
   };
   arm(ms);
@@ -40,7 +45,11 @@ export function after(ms: number, action: () => void, keepsAlive = true): () => 
 
 /** Calls the function when the signal is aborted. Returns a function that stops listening. */
 export function onAbort(signal: AbortSignal | undefined, action: () => void): () => void {
-  if (signal) setMaxListeners(0, signal); // any number of calls may share it
+  try {
+    if (signal) setMaxListeners(0, signal); // any number of calls may share it
+  } catch {
+    // The signal is that of jsdom or a polyfill, which has no such limit.
+  }
   if (signal?.aborted) action();
   else signal?.addEventListener("abort", action, { once: true });
   return () => signal?.removeEventListener("abort", action);

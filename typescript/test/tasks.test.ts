@@ -154,7 +154,7 @@ test("a lock that is not free is given up in every run, or its task is refused",
     if (task.key === "timeout") await assert.rejects(lock({ timeout: "1s" }), TimedOut);
     if (task.key === "signal") await Promise.race([lock({ signal: loser.signal }), limit()]);
     if (task.key === "forgotten") await Promise.race([lock(), limit()]);
-    if (task.key === "wrapped") await Promise.race([(async () => await lock())(), limit()]);
+    if (task.key === "timer") await Promise.race([lock().then(String), sleep(1)]);
     loser.abort();
     await book("second");
     await task.waitEvent("paid", "room.paid");
@@ -162,17 +162,16 @@ test("a lock that is not free is given up in every run, or its task is refused",
   await agent.start();
   await mesh.submit("clean", null, { id: "clean" });
   await eventually(async () => (await mesh.task("clean")).waits.some((x) => x.name === "done"));
-  const ids = ["timeout", "signal", "forgotten", "wrapped"];
+  const ids = ["timeout", "signal", "forgotten", "timer"];
   for (const id of ["uncaught", ...ids]) await mesh.submit("room", null, { id });
   await assert.rejects(mesh.result("uncaught"), /not free within 1000 ms/);
   await eventually(() => booked.length === ids.length);
   await mesh.publish("cleaned");
   await assert.rejects(mesh.result("forgotten"), /"room" has lost a race/);
-  await eventually(async () => (await mesh.task("wrapped")).steps.some((x) => x.name === "first"));
+  await assert.rejects(mesh.result("timer"), /"room" has lost a race/);
   await mesh.publish("room.paid");
-  await assert.rejects(mesh.result("wrapped"), /"room" has lost a race/);
   await Promise.all([mesh.result("timeout"), mesh.result("signal")]);
-  assert.deepEqual(booked.filter((x) => x.endsWith("first")), ["wrapped first"]);
+  assert.deepEqual(booked.filter((x) => x.endsWith("first")), []);
   await mesh.call("POST /v1/dead-letters/{task}/requeue", { path: { task: "uncaught" } });
   await mesh.result("uncaught");
 });
@@ -310,13 +309,13 @@ test("a handler's mistakes dead-letter its task with their names", async (t) => 
     if (mistake === "result") return new Map();
     if (mistake === "step") return task.step("id", () => 2 ** 60);
     if (mistake === "timeout") return task.lock("a", "b", String, { timeout: 999 });
-    if (mistake === "emoji") return task.step("tea🍵".slice(0, 4), String);
+    if (mistake === "empty") return task.step("", String);
     if (mistake === "lock") return task.step("outer", () => task.lock("a", "b", () => 1));
     return [await task.step("twice", () => 1), await task.step("twice", () => 2)];
   });
   await agent.start();
   const causes = {
-    result: /type Map cannot be stored/, step: /beyond 2\^53/, emoji: /surrogate pair/,
+    result: /type Map cannot be stored/, step: /beyond 2\^53/, empty: /invalid step name/,
     lock: /inside a step/, name: /already used the name "twice"/, timeout: /invalid timeout/,
   };
   for (const [mistake, cause] of Object.entries(causes)) {

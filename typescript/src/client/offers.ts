@@ -4,6 +4,7 @@ import {
   ConnectionLost, DeadLettered, isPassing, NoQuorum, TaskCancelled, TimedOut, TooManyConnections,
 } from "../errors.js";
 import type { Routes, Task as TaskInfo } from "../generated/routes.js";
+import { performance } from "../host.js";
 import { type Abortable, type Duration, fieldsOf, type Returns, validated } from "../options.js";
 import { countIn, scopes } from "../scope.js";
 import { after, pause } from "../timing.js";
@@ -23,6 +24,9 @@ export interface Skill<Payload = unknown, Result = unknown> {
   /** It exists only for the type checker. */
   readonly [types]?: (payload: Payload) => Result;
 }
+
+/** A skill that can be offered without a payload. Its handler or validator gets null. */
+export type WithoutPayload<Result> = string | Skill<null, Result> | Skill<undefined, Result>;
 
 /** A skill sets these for the tasks whose offer and policy do not. */
 export interface RetryOptions extends Pick<NewTask, "attempts"> {

@@ -10,15 +10,18 @@
 //   I4  A held call that takes over a record still wins the race that the record has won.
 
 import { cut, reasonOf } from "../errors.js";
-import type { AdmitReport, Divergence, RecordedCall, TaskStepKind } from "../generated/routes.js";
+import type {
+  AdmitReport, Assignment, Divergence, RecordedCall, TaskStepKind,
+} from "../generated/routes.js";
+import { performance } from "../host.js";
 import type { Scope } from "../scope.js";
 import type { StepLog } from "../steps/step_log.js";
 import { pause } from "../timing.js";
 import { differenceOf, type Mark, type Wanted } from "./marks.js";
 
 const LOOK = 10;
-const QUIET = 250;
-const OUTSIDE_WITHIN = 60_000; // for a branch that awaits a timer or I/O
+const QUIET = 1000; // for changed code to reach a record whose calls were made one at a time
+const ASK_AGAIN = 250;
 const STEPS_WITHIN = 300_000; // for running steps to end; one of them may wait for the held call
 const NAMES_MAX = 1000; // in one request
 
@@ -28,6 +31,15 @@ interface Held {
   wasAsked?: boolean;
   release: (recorded: string) => void;
 }
+
+/** `starling-mesh replay` sees the calls of a run through this. */
+export interface Observer {
+  attach(log: StepLog): void;
+  /** `name` is the one under which the call is recorded. */
+  follow(call: Wanted, name: string): void;
+}
+
+export const observers = new WeakMap<Assignment, Observer>();
 
 export class Holding {
   /** The names whose step keys the handler has read. */
@@ -48,6 +60,12 @@ export class Holding {
     this.#left = new Map([...this.#calls].filter(([, call]) => call.owed));
     this.#aliases = new Map(aliases.map(({ name, recorded }) => [name, recorded]));
     log.attempt.delivery.lastReplayable = () => this.#lastReplayable();
+    observers.get(log.attempt.assignment)?.attach(log);
+  }
+
+  /** The recorded calls that the run still owes. */
+  get unreached(): string[] {
+    return [...this.#left.keys()];
   }
 
   get owesCalls(): boolean {
@@ -83,7 +101,9 @@ export class Holding {
     this.#left.delete(name);
     if (this.#calls.has(name) && !this.#takers.has(name)) this.#takers.set(name, call.name);
     const differs = this.#differenceOf(call, name);
-    return differs ? this.differs(call, differs, scope) : name;
+    if (differs) name = await this.differs(call, differs, scope);
+    observers.get(this.log.attempt.assignment)?.follow(call, name);
+    return name;
   }
 
   /** Returns the name of the record if the call must use it, and a new name if it runs anew. */
@@ -145,7 +165,7 @@ export class Holding {
     const { attempt, attempt: { delivery } } = this.log;
     this.#isDeciding = true;
     try {
-      for (let [progress, since] = [NaN, 0]; this.#held.size && !delivery.isOver;) {
+      for (let [progress, since, next] = [NaN, 0, 0]; this.#held.size && !delivery.isOver;) {
         await pause(LOOK);
         for (const each of this.#held) {
           if (!each.call.differs && this.#mayBegin(each.scope)) this.#release(each);
@@ -153,11 +173,11 @@ export class Holding {
         const now = performance.now();
         if (progress !== this.#progress || delivery.isActive) since = now;
         progress = this.#progress;
-        const isSettled = now - since >= this.#patience(since);
+        const isSettled = now >= next && now - since >= this.#patience(since);
         const held = this.#toAsk(isSettled);
         if (!held.length) continue;
         await this.#admit(held, isSettled);
-        if (isSettled) progress = NaN;
+        if (isSettled) next = performance.now() + ASK_AGAIN;
       }
     } catch (error) {
       const reason = cut(`a held call cannot be admitted: ${reasonOf(error)}`);
@@ -180,9 +200,12 @@ export class Holding {
 
   /** The time without progress after which the other branches have settled. */
   #patience(since: number): number {
-    const { endsAt, loose } = this.log.attempt;
+    const { assignment, choices, endsAt, suspension, worker } = this.log.attempt;
     if (this.#hasWorkingSteps()) return STEPS_WITHIN;
-    return loose.keepRun ? Math.min(OUTSIDE_WITHIN, (endsAt - since) / 2) : QUIET;
+    // Nothing shows a branch that works outside steps, so the record says whether one is likely.
+    const isUnchanged = assignment.replay?.owner?.build === worker.build.digest;
+    const hasBranches = isUnchanged || choices.all.some((each) => each.concurrent);
+    return Math.min(hasBranches ? suspension.outsideWithin : QUIET, (endsAt - since) / 2);
   }
 
   async #admit(held: Held[], isSettled: boolean): Promise<void> {
@@ -214,7 +237,7 @@ export class Holding {
 
   #ask(held: Held[], settled: boolean): Promise<AdmitReport> {
     const calls = held.map(({ call }) => ({ ...call, key_read: this.keysRead.has(call.name) }));
-    const unreached = [...this.#left.keys()].slice(0, NAMES_MAX);
+    const unreached = this.unreached.slice(0, NAMES_MAX);
     return this.log.attempt.request<AdmitReport>("admit", { unreached, settled, calls });
   }
 

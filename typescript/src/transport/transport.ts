@@ -9,6 +9,7 @@ import {
   Overloaded, StarlingError, TimedOut, TooManyConnections,
 } from "../errors.js";
 import type { Endpoints, Member } from "../generated/routes.js";
+import { performance } from "../host.js";
 import { scopes } from "../scope.js";
 import { after, backoffOf, LAST_PAUSE, onAbort, pause, Turns } from "../timing.js";
 import { encode } from "../values.js";
@@ -59,8 +60,8 @@ interface Try extends Sending {
 
 export class Transport {
   isClosed = false;
-  readonly #wanted: string;
-  readonly #url?: ConnectionString;
+  #wanted: string;
+  #url?: ConnectionString;
   #peer?: Peer;
   #finding?: Promise<Peer>;
   #idle: Connection[] = [];
@@ -85,9 +86,24 @@ export class Transport {
     return this.#peer?.address;
   }
 
+  /** Like `address`, but it stays the same when a remote client moves. */
+  get home(): string | undefined {
+    return this.#url?.addresses[0] ?? this.address;
+  }
+
   get isRemote(): boolean {
     return this.#url !== undefined;
   }
+
+  /** Selects another node on this machine, for a test. */
+  redirect(node: string): void {
+    if (this.#peer instanceof RemotePeer) this.#peer.end();
+    for (const connection of this.#connections.keys()) connection.close();
+    [this.#wanted, this.#url, this.#peer] = [node, undefined, undefined];
+  }
+
+  /** A stand-in for a node throws here if one of its handlers calls a real mesh. */
+  checkCallOfHandler?(method: string, target: string): void;
 
   /** Returns the node's document, or throws its error. */
   async call<T>(method: string, target: string, body?: unknown, sending: Sending = {}): Promise<T> {

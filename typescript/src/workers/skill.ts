@@ -12,21 +12,24 @@ import {
   Retry, StarlingError, UpgradeNeeded,
 } from "../errors.js";
 import type * as api from "../generated/routes.js";
+import { performance } from "../host.js";
 import { type Duration, type Fields, fieldsOf, milliseconds, type Schema } from "../options.js";
 import { scopeOf, scopes } from "../scope.js";
 import { Attempt, type Report, type Worker } from "../steps/attempt.js";
 import type { Batch } from "../steps/choices.js";
 import { stabilized } from "../steps/computed.js";
-import { watchHandlers } from "../steps/loose_ends.js";
+import { watchRejections } from "../steps/loose_ends.js";
 import { StepLog } from "../steps/step_log.js";
 import type { ErrorClasses } from "../steps/stored_errors.js";
+import { SUSPEND_AFTER } from "../steps/suspension.js";
+import { watchTimers } from "../steps/timers.js";
 import { Task } from "../task.js";
 import { pause } from "../timing.js";
 import { decode, digestOf, encode, isPlain, pathOf, queryOf } from "../values.js";
+import { jsonSchemaOf } from "./json_schema.js";
 import { inputOf, Serving, stackOf, UnfitInput } from "./serving.js";
 import { Slots } from "./slots.js";
 
-const SUSPEND_AFTER = 10_000;
 const SCHEMA_MAX = 32 * 1024; // bytes; nodes refuse a longer one
 const REMEMBERED_MAX = 256; // results that came too late, in case their tasks come again
 const NO_RUN_LIMIT = 30 * 86_400_000; // the node sends this for a task without one
@@ -118,7 +121,8 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     };
     [this.#code, this.#identity] = [{ build: build.digest, labels }, identity];
     this.farewell = ["/v1/session/drain", { session: session.id }];
-    watchHandlers();
+    watchRejections();
+    watchTimers();
   }
 
   override get isIdle(): boolean {
@@ -134,7 +138,9 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
           void this.#warnOfStranded();
         });
       } catch (error) {
-        const isOfSchema = error instanceof StarlingError && error.field === "schema";
+        // A node cannot decode a request whose schema has too many levels.
+        const isOfSchema = error instanceof StarlingError &&
+          (error.field === "schema" || error.code === "call_malformed");
         if (isOfSchema && this.#dropSchema()) continue;
         const isOld = error instanceof MethodNotAllowed; // a node of 0.3.0 takes only a GET
         if (!isOld && !(error instanceof UpgradeNeeded)) throw error;
@@ -147,7 +153,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
   /** The skill is served without it. Returns false if there was none. */
   #dropSchema(): boolean {
     if (!this.body?.schema) return false;
-    this.log("the input's schema is too large for its tool; use a contract");
+    this.log("the input's schema is too large or too deep for its tool; use a contract");
     return delete this.body.schema;
   }
 
@@ -206,6 +212,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
       this.#late.delete(version);
       if (!report) return;
       const { counts, epoch } = await this.#report(run, report);
+      if (counts) attempt.suspension.onStored();
       // A result that is reported without a run would lack its output.
       if (!counts && report.action === "finish" && !attempt.output) this.#late.set(version, report);
       const [oldest = ""] = this.#late.keys();
@@ -235,12 +242,13 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
         try {
           const read = () => inputOf(this.options.input, assignment.payload);
           const input = await stabilized(log, "", assignment.payload, await read(), read);
-          const watched = { ...attempt.scope, promises: attempt.loose.promises };
-          const value = await scopes.run(watched, this.handler, input, new Task(log));
+          const value = await this.handler.call(undefined, input, new Task(log));
+          attempt.suspension.onEnd();
           await attempt.loose.checkReturn();
           await log.holding.checkReturn();
           end = { value };
         } catch (error) {
+          attempt.suspension.onEnd(error);
           end = { error };
         }
         delivery.changed.notify();
@@ -296,7 +304,10 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     const behind = log.failures.behind(error);
     const escaped = [...new Set(behind.flatMap((each) => each.names))].slice(0, ESCAPED_MAX);
     const named = attempt.assignment.replay ? { escaped } : {};
-    if (error instanceof Retry) return failure(reason, { ...named, retry_after_ms: error.after });
+    if (error instanceof Retry) {
+      const later = { retry_after_ms: error.after, retry_for_ms: error.retryFor };
+      return failure(reason, { ...named, ...later });
+    }
     const retry = !(error instanceof Reject) && !behind.some((each) => each.isFinal);
     return failure(reason, { ...named, retry, traceback, step: escaped[0] });
   }
@@ -375,14 +386,4 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
 
 function failure(reason: string, fields: object = {}): Report {
   return { action: "fail", fields: { reason, retry: true, ...fields } };
-}
-
-/** The JSON Schema of a validator that implements Standard JSON Schema, for the skill's tool. */
-function jsonSchemaOf(schema?: Schema): string | undefined {
-  const standard = schema?.["~standard"] as { jsonSchema?: { input(options: object): unknown } };
-  try {
-    return standard.jsonSchema && encode(standard.jsonSchema.input({ target: "draft-2020-12" }));
-  } catch {
-    return undefined; // there is no validator, or JSON Schema cannot express its type
-  }
 }
