@@ -49,6 +49,8 @@ if(TARGET starling_program)
     COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/scripts/docs --check)
   starling_script_test(parity LABELS cluster
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/parity_test.py)
+  starling_script_test(interfaces LABELS cluster
+    COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/interfaces/check.py)
 endif()
 
 string(COMPARE EQUAL ${PROJECT_BINARY_DIR} ${PROJECT_SOURCE_DIR}/build/release is_release_preset)
