@@ -89,7 +89,7 @@ target_sources(starling_cli PRIVATE
   dev/selection.cpp
   dev/supervisor.cpp
   exec/bid_program.cpp
-  exec/child_end.cpp
+  exec/child.cpp
   exec/event_runner.cpp
   exec/group_guard.cpp
   exec/job_runner.cpp

@@ -1,6 +1,7 @@
 // `starling acp`: one task for a coding agent, from standard input to standard output.
 #include "cli/acp/turn.hpp"
 #include "cli/commands.hpp"
+#include "cli/exec/child.hpp"
 #include "cli/exec/last_words.hpp"
 #include "cli/exec/programs.hpp"
 #include "cli/local_nodes.hpp"
@@ -14,7 +15,6 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -61,21 +61,15 @@ public:
         return Agent(pid, std::move(in->in), std::move(out->out), std::move(log->out));
     }
 
-    Agent(Agent&& other) noexcept
-        : pid_(std::exchange(other.pid_, 0)),
-          to_(std::move(other.to_)),
-          from_(std::move(other.from_)),
-          log_(std::move(other.log_)),
-          read_(std::move(other.read_)) {}
-
+    Agent(Agent&&) noexcept = default;
     Agent& operator=(Agent&&) = delete;
 
     ~Agent() {
-        if (pid_ <= 0) return;
+        if (!child_.is_running()) return;
         log_.finish();
-        ::kill(pid_, SIGTERM);
+        child_.signal(SIGTERM);
         log_ = LastWords(Descriptor());  // or it could block on a full pipe and never exit
-        ::waitpid(pid_, nullptr, 0);
+        child_.reap();
     }
 
     [[nodiscard]] bool tell(const std::string& text) const {
@@ -113,7 +107,7 @@ public:
 
 private:
     Agent(pid_t pid, Descriptor to, Descriptor from, Descriptor log)
-        : pid_(pid), to_(std::move(to)), from_(std::move(from)), log_(std::move(log)) {}
+        : child_(pid), to_(std::move(to)), from_(std::move(from)), log_(std::move(log)) {}
 
     // Passes the agent's standard error on while it waits. Returns false at the end of the output.
     [[nodiscard]] bool read_more() {
@@ -130,7 +124,7 @@ private:
         }
     }
 
-    pid_t pid_ = 0;
+    Child child_;
     Descriptor to_;
     Descriptor from_;
     LastWords log_;

@@ -9,7 +9,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -51,11 +50,9 @@ Result<std::string> demo_directory(const std::string& name) {
 
 MeshProcess::~MeshProcess() {
     child_.signal(SIGTERM);
-    while (is_running()) std::this_thread::sleep_for(2ms);
-    if (cleanup_pid_ > 0) {
-        ::kill(cleanup_pid_, SIGKILL);
-        ::waitpid(cleanup_pid_, nullptr, 0);
-    }
+    child_.reap();
+    cleanup_.signal(SIGKILL);
+    cleanup_.reap();
     if (!directory_.empty()) remove_data();
 }
 
@@ -69,9 +66,10 @@ void MeshProcess::remove_data() const {
 Result<void> MeshProcess::start_cleanup() {
     auto pipe = make_pipe();
     if (!pipe) return tl::unexpected(system_error("pipe", "for the demo", errno));
-    cleanup_pid_ = ::fork();
-    if (cleanup_pid_ < 0) return tl::unexpected(system_error("fork", "for the demo", errno));
-    if (cleanup_pid_ > 0) {
+    const pid_t pid = ::fork();
+    if (pid < 0) return tl::unexpected(system_error("fork", "for the demo", errno));
+    if (pid > 0) {
+        cleanup_ = Child(pid);
         lifeline_ = std::move(pipe->in);
         ::fcntl(lifeline_.get(), F_SETFD, 0);
         return {};
@@ -84,7 +82,7 @@ Result<void> MeshProcess::start_cleanup() {
 }
 
 bool MeshProcess::is_running() {
-    static_cast<void>(child_.reap());
+    if (child_.has_ended()) child_.reap();
     return child_.is_running();
 }
 
@@ -109,11 +107,11 @@ Result<DevMesh> MeshProcess::start(const std::string& name, std::size_t nodes) {
         const std::string variable = fmt::format("STARLING_{}", option);
         ::setenv(variable.c_str(), value, 0);  // NOLINT(concurrency-mt-unsafe): one thread
     }
-    const auto child = Child::start({"dev", "--nodes", std::to_string(nodes), "--name", name,
-                                     "--dir", data, "--json", "--quiet"},
-                                    log, SIGTERM);
+    auto child = start_starling({"dev", "--nodes", std::to_string(nodes), "--name", name, "--dir",
+                                 data, "--json", "--quiet"},
+                                log, SIGTERM);
     if (!child) return tl::unexpected(child.error());
-    child_ = *child;
+    child_ = std::move(*child);
     return wait_for_summary(log);
 }
 

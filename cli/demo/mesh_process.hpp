@@ -46,7 +46,7 @@ private:
     std::string directory_;  // empty until it is locked
     Descriptor lock_;
     Descriptor lifeline_;  // the cleanup process acts when the last copy of it is closed
-    pid_t cleanup_pid_ = 0;
+    Child cleanup_;
     Child child_;
     std::string console_;
 };

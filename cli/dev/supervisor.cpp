@@ -36,6 +36,14 @@ std::string logged_cause(const std::string& log) {
     return ": " + text_at(*error, "message");
 }
 
+// Returns "exit code 2" or "signal 9" once, and nothing while the node runs.
+std::optional<std::string> reap_if_ended(Child& node) {
+    if (!node.is_running() || !node.has_ended()) return std::nullopt;
+    const ChildEnd end = node.reap();
+    if (end.signal != 0) return fmt::format("signal {}", end.signal);
+    return fmt::format("exit code {}", end.code);
+}
+
 }  // namespace
 
 Supervisor::Supervisor(std::string name, DevFiles files, std::string sockets, Terminal& terminal)
@@ -75,9 +83,9 @@ Result<void> Supervisor::start(Member& member) {
                                    "--trials",
                                    "--output",
                                    "jsonl"};
-    auto child = Child::start(words, member.log);
+    auto child = start_starling(words, member.log);
     if (!child) return tl::unexpected(child.error());
-    member.child = *child;
+    member.child = std::move(*child);
     return {};
 }
 
@@ -91,7 +99,7 @@ Result<void> Supervisor::wait_until_ready(Member& member, Clock::time_point dead
     while (Clock::now() < deadline) {
         const auto status = client.probe("/readyz");
         if (status && *status == 200) return {};
-        if (const auto end = member.child.reap()) {
+        if (const auto end = reap_if_ended(member.child)) {
             return tl::unexpected(
                 not_ready(member, "exited with " + *end + logged_cause(member.log)));
         }
@@ -214,7 +222,7 @@ std::vector<Route> Supervisor::routes() {
 void Supervisor::reap() {
     for (Member& member : members_) {
         const pid_t pid = member.child.pid();
-        const auto end = member.child.reap();
+        const auto end = reap_if_ended(member.child);
         if (!end) continue;
         terminal_.note(fmt::format("{} (process {}) exited: {}", member.files.name, pid, *end));
         if (member.pause)
@@ -280,11 +288,7 @@ void Supervisor::keep_sockets(HttpServer& server) {
 // it acknowledged is durable.  Nodes that left would not look for each other at the next start.
 void Supervisor::end_all() {
     for (const Member& member : members_) member.child.signal(SIGKILL);
-    const auto running = [](const Member& member) { return member.child.is_running(); };
-    while (std::ranges::any_of(members_, running)) {
-        for (Member& member : members_) static_cast<void>(member.child.reap());
-        std::this_thread::sleep_for(1ms);
-    }
+    for (Member& member : members_) member.child.reap();
 }
 
 }  // namespace starling::cli

@@ -1,6 +1,5 @@
 #include "cli/exec/group_guard.hpp"
 
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -39,18 +38,12 @@ constexpr std::size_t guarded_groups_max = 4096;  // at one time; further ones a
 GroupGuard::GroupGuard(Files files) {
     auto ends = make_pipe();
     if (!ends) return;
-    pid_ = ::fork();
-    if (pid_ == 0) guard_groups(*ends, files);
-    if (pid_ < 0) return;
-    ::setpgid(pid_, pid_);  // it must survive a signal to this process's group
+    const pid_t pid = ::fork();
+    if (pid == 0) guard_groups(*ends, files);
+    if (pid < 0) return;
+    ::setpgid(pid, pid);  // it must survive a signal to this process's group
+    guard_ = Child(pid);
     to_ = std::move(ends->in);
-}
-
-GroupGuard::~GroupGuard() {
-    if (pid_ <= 0) return;
-    ::kill(pid_, SIGKILL);
-    while (::waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) {
-    }
 }
 
 void GroupGuard::send(pid_t change) const {

@@ -8,6 +8,7 @@
 // REQUIRES: SIGPIPE is ignored. Thread safe; add() may also be called between fork and exec.
 #pragma once
 
+#include "cli/exec/child.hpp"
 #include "server/common/descriptor.hpp"
 
 #include <sys/types.h>
@@ -22,9 +23,6 @@ public:
     enum class Files : std::uint8_t { closed, inherited };
 
     explicit GroupGuard(Files files);
-    GroupGuard(const GroupGuard&) = delete;
-    GroupGuard& operator=(const GroupGuard&) = delete;
-    ~GroupGuard();  // ends the guard, and spares the groups
 
     void add(pid_t group) const { send(group); }
 
@@ -35,7 +33,7 @@ private:
     void send(pid_t change) const;
 
     Descriptor to_;
-    pid_t pid_ = -1;
+    Child guard_;  // killed before the pipe closes, so the destructor spares the groups
 };
 
 }  // namespace starling::cli

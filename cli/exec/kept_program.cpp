@@ -1,11 +1,8 @@
 #include "cli/exec/kept_program.hpp"
 
-#include "cli/exec/child_end.hpp"
-
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/ioctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -47,11 +44,8 @@ bool KeptProgram::start() {
     auto in = make_pipe();
     auto out = make_pipe();
     if (!in || !out) return false;
-    pid_ = start_program(words_, variables_, {in->out.get(), out->in.get(), STDERR_FILENO});
-    if (pid_ < 0) {
-        pid_ = 0;
-        return false;
-    }
+    child_ = Child::start(words_, variables_, {in->out.get(), out->in.get(), STDERR_FILENO});
+    if (!child_.is_running()) return false;
     to_ = std::move(in->in);
     from_ = std::move(out->out);
     // A pipe of one page is writable only when it is empty, which shows that the program has read.
@@ -75,7 +69,7 @@ std::size_t KeptProgram::count_lines() {
 }
 
 std::size_t KeptProgram::discard_output() {
-    if (pid_ == 0 || (count_lines() == 0 && !is_stray(came_))) return 0;
+    if (!child_.is_running() || (count_lines() == 0 && !is_stray(came_))) return 0;
     stop();
     return came_.size();
 }
@@ -111,22 +105,19 @@ std::optional<ProgramEnd::How> KeptProgram::exchange(std::string_view input, std
 }
 
 void KeptProgram::stop() {
-    if (pid_ == 0) return;
-    ::kill(-pid_, SIGTERM);  // I5
+    if (!child_.is_running()) return;
+    child_.signal(SIGTERM);  // I5
     static_cast<void>(reap());
 }
 
 // How an exchange that was cut short ends the program.
 ProgramEnd KeptProgram::end_of(ProgramEnd::How how) {
     if (how == ProgramEnd::How::halted || how == ProgramEnd::How::over_limit) {
-        ::kill(-pid_, SIGTERM);
-        const ChildEnd end(pid_);
+        child_.signal(SIGTERM);
         const auto until = Clock::now() + Programs::grace;
         while (!is_killed_ && Clock::now() < until) {
             constexpr int look_ms = 20;
-            pollfd awaited = end.awaited();
-            ::poll(&awaited, 1, look_ms);
-            if (end.has_ended(awaited)) break;
+            if (child_.ends_within(look_ms)) break;
         }
     }
     const std::size_t lines = count_lines();
@@ -140,18 +131,13 @@ ProgramEnd KeptProgram::reap() {
     from_ = Descriptor();
     // A program may close its output a moment before it ends.
     constexpr int looks = 100;
-    const ChildEnd end(pid_);
     for (int look = 0; look < looks; ++look) {
-        pollfd awaited = end.awaited();
-        ::poll(&awaited, 1, 1);
-        if (end.has_ended(awaited)) break;
+        if (child_.ends_within(1)) break;
     }
-    ::kill(-pid_, SIGKILL);  // before it is reaped: its number is still its own
-    const int status = reap_program(pid_);
-    pid_ = 0;
+    child_.signal(SIGKILL);  // before it is reaped: its number is still its own
+    const ChildEnd end = child_.reap();
     to_ = Descriptor();  // I5
-    if (WIFSIGNALED(status)) return {ProgramEnd::How::signalled, WTERMSIG(status)};
-    return {ProgramEnd::How::exited, WEXITSTATUS(status)};
+    return program_end(end);
 }
 
 ProgramEnd KeptProgram::take_answer() {
@@ -176,7 +162,7 @@ ProgramEnd KeptProgram::ask(const std::string& line, std::chrono::milliseconds l
     if (discard_output() > 0) {
         warnings_.emplace_back("the program printed another line after its answer; restarting it");
     }
-    if (pid_ == 0) {
+    if (!child_.is_running()) {
         if (!start()) return {ProgramEnd::How::not_started, errno};
         const auto stopped = exchange(first_byte, SIZE_MAX, deadline);
         if (count_lines() > 0) {

@@ -20,8 +20,6 @@
 #include "cli/exec/programs.hpp"
 #include "server/common/descriptor.hpp"
 
-#include <sys/types.h>
-
 #include <atomic>
 #include <chrono>
 #include <cstddef>
@@ -84,7 +82,7 @@ private:
     const std::size_t line_max_;
     const Halt& halt_;
     const std::atomic<bool>& is_killed_;
-    pid_t pid_ = 0;
+    Child child_;
     bool has_answered_ = false;  // since it was started
     bool reads_ahead_ = false;   // I4: it has been warned of
     Descriptor to_;

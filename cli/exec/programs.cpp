@@ -1,7 +1,5 @@
 #include "cli/exec/programs.hpp"
 
-#include "cli/exec/child_end.hpp"
-#include "cli/exec/group_guard.hpp"
 #include "cli/exec/last_words.hpp"
 #include "server/common/descriptor.hpp"
 #include "server/common/places.hpp"
@@ -10,8 +8,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/eventfd.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -35,14 +31,6 @@ bool is_executable(const std::string& path) {
     return ::access(path.c_str(), X_OK) == 0;
 }
 
-// Waits until it has ended, and leaves it to be reaped, so that its id stays reserved.
-void await_program(pid_t pid) {
-    siginfo_t info{};
-    while (::waitid(P_PID, static_cast<id_t>(pid), &info, WEXITED | WNOWAIT) < 0 &&
-           errno == EINTR) {
-    }
-}
-
 enum class Pause : std::uint8_t { ended, over, late, halted };
 
 // What goes in and comes out until the child ended; its limits kept.
@@ -62,7 +50,7 @@ public:
 
     // Returns early, with the child alive, when it printed too much, took too long or `halt` (-1:
     // none) is readable.
-    Pause hold(const ChildEnd& child, std::optional<Clock::time_point> deadline, int halt) {
+    Pause hold(Child& child, std::optional<Clock::time_point> deadline, int halt) {
         while (!over()) {
             std::array<pollfd, 5> polled{{child.awaited(),
                                           {from_.is_open() ? from_.get() : -1, POLLIN, 0},
@@ -123,83 +111,11 @@ private:
     std::string output_;
 };
 
-// One guard serves all programs of this process. It starts with the first of them.
-const GroupGuard& program_guard() {
-    static const GroupGuard guard(GroupGuard::Files::closed);
-    return guard;
-}
-
-// Runs between fork and exec, so it makes only async-signal-safe calls.
-[[noreturn]] void become_program(char* const* words, char* const* variables,
-                                 const std::array<int, 3>& files, const GroupGuard& guard) {
-    constexpr int cannot_start = 127;
-    ::setpgid(0, 0);
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    guard.add(::getpid());  // here, because the parent may be killed before it runs again
-    // Until exec, a signal would run the parent's handler instead of ending the program.
-    for (int number = 1; number < NSIG; ++number) {
-        struct sigaction action {};
-
-        if (::sigaction(number, nullptr, &action) == 0 && action.sa_handler != SIG_IGN) {
-            ::signal(number, SIG_DFL);
-        }
-    }
-    sigset_t none{};
-    ::sigemptyset(&none);
-    ::sigprocmask(SIG_SETMASK, &none, nullptr);
-    ::signal(SIGPIPE, SIG_DFL);
-    ::dup2(files[0], STDIN_FILENO);
-    ::dup2(files[1], STDOUT_FILENO);
-    ::dup2(files[2], STDERR_FILENO);
-    ::execvpe(words[0], words, variables);
-    ::_exit(cannot_start);
-}
-
 }  // namespace
 
-pid_t start_program(std::vector<std::string> words, const std::vector<std::string>& variables,
-                    const std::array<int, 3>& files) {
-    std::vector<std::string> environment = environment_with(variables);
-    const auto arguments = pointers_to(words);
-    const auto variable_list = pointers_to(environment);
-    const GroupGuard& guard = program_guard();
-    sigset_t all{};
-    sigset_t before{};
-    ::sigfillset(&all);
-    ::pthread_sigmask(SIG_SETMASK, &all, &before);  // until the child has dropped the handlers
-    const pid_t pid = ::fork();
-    if (pid == 0) become_program(arguments.data(), variable_list.data(), files, guard);
-    ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
-    if (pid > 0) ::setpgid(pid, pid);  // before anybody signals the group
-    return pid;
-}
-
-int reap_program(pid_t pid) {
-    await_program(pid);
-    program_guard().remove(pid);
-    int status = 0;
-    ::waitpid(pid, &status, 0);
-    return status;
-}
-
-std::vector<std::string> environment_with(const std::vector<std::string>& variables) {
-    std::vector<std::string> all = variables;
-    for (char** each = environ; *each != nullptr; ++each) {
-        const std::string entry = *each;
-        const std::string name = entry.substr(0, entry.find('=') + 1);
-        const bool replaced = std::ranges::any_of(
-            variables, [&](const std::string& variable) { return variable.starts_with(name); });
-        if (!replaced) all.push_back(entry);
-    }
-    return all;
-}
-
-std::vector<char*> pointers_to(std::vector<std::string>& words) {
-    std::vector<char*> pointers;
-    pointers.reserve(words.size() + 1);
-    for (std::string& word : words) pointers.push_back(word.data());
-    pointers.push_back(nullptr);
-    return pointers;
+ProgramEnd program_end(const ChildEnd& end) {
+    if (end.signal != 0) return {ProgramEnd::How::signalled, end.signal};
+    return {ProgramEnd::How::exited, end.code};
 }
 
 Halt::Halt() : wake_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
@@ -231,21 +147,19 @@ Result<std::vector<std::string>> Programs::check(std::vector<std::string> words)
                    "check the path and its permissions");
 }
 
-pid_t Programs::start(const std::array<int, 3>& files, const std::vector<std::string>& variables) {
+Child Programs::start(const std::array<int, 3>& files, const std::vector<std::string>& variables) {
     const std::scoped_lock held(lock_);
-    if (stopped_) return -1;
-    const pid_t pid = start_program(words_, variables, files);
-    if (pid > 0) running_.insert(pid);
-    return pid;
+    if (stopped_) return {};
+    Child child = Child::start(words_, variables, files);
+    if (child.is_running()) running_.insert(child.pid());
+    return child;
 }
 
-ProgramEnd Programs::reap(pid_t pid) {
-    await_program(pid);
+ProgramEnd Programs::reap(Child& child) {
+    child.wait();
     const std::scoped_lock held(lock_);  // the number is free for others once it is reaped
-    running_.erase(pid);
-    const int status = reap_program(pid);
-    if (WIFSIGNALED(status)) return {ProgramEnd::How::signalled, WTERMSIG(status)};
-    return {ProgramEnd::How::exited, WEXITSTATUS(status)};
+    running_.erase(child.pid());
+    return program_end(child.reap());
 }
 
 ProgramEnd Programs::run(const std::string& input, const std::vector<std::string>& variables,
@@ -258,20 +172,19 @@ ProgramEnd Programs::run(const std::string& input, const std::vector<std::string
     LastWords last_words(std::move(errors->out));
     std::optional<Clock::time_point> deadline;
     if (limit.count() > 0) deadline = Clock::now() + limit;
-    const pid_t pid = start({in->out.get(), out->in.get(), errors->in.get()}, variables);
-    if (pid <= 0) return {ProgramEnd::How::not_started, errno};
+    Child child = start({in->out.get(), out->in.get(), errors->in.get()}, variables);
+    if (!child.is_running()) return {ProgramEnd::How::not_started, errno};
     for (Descriptor* childs : {&in->out, &out->in, &errors->in}) *childs = Descriptor();
-    const ChildEnd child(pid);
     Conversation conversation(std::move(in->in), std::move(out->out), input, output_max_,
                               last_words);
     const Pause pause = conversation.hold(child, deadline, halt == nullptr ? -1 : halt->fd());
     if (pause == Pause::halted || pause == Pause::late) {
         if (before_stop) before_stop();
-        ::kill(-pid, SIGTERM);
+        child.signal(SIGTERM);
         static_cast<void>(conversation.hold(child, Clock::now() + grace, -1));
     }
-    if (pause != Pause::ended) ::kill(-pid, SIGKILL);
-    ProgramEnd end = reap(pid);
+    if (pause != Pause::ended) child.signal(SIGKILL);
+    ProgramEnd end = reap(child);
     end.output = conversation.take_output();
     last_words.finish();
     end.last_words = last_words.line();

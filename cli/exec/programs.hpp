@@ -11,6 +11,7 @@
 // REQUIRES: SIGPIPE is ignored; a program need not read its input.  Thread safe.
 #pragma once
 
+#include "cli/exec/child.hpp"
 #include "server/common/descriptor.hpp"
 #include <starling/error.hpp>
 
@@ -27,21 +28,6 @@
 #include <vector>
 
 namespace starling::cli {
-
-// For a program that this one starts: the environment of this process, and NAME=VALUE over it.
-[[nodiscard]] std::vector<std::string> environment_with(const std::vector<std::string>& variables);
-
-// As exec takes them: a null pointer behind the last.  They live as long as the words.
-[[nodiscard]] std::vector<char*> pointers_to(std::vector<std::string>& words);
-
-// Starts a program with these descriptors as its standard input, output and error, in a process
-// group of its own (I2). Returns its id, or -1 with errno set.
-[[nodiscard]] pid_t start_program(std::vector<std::string> words,
-                                  const std::vector<std::string>& variables,
-                                  const std::array<int, 3>& files);
-
-// Waits for a program of start_program(), and returns its status as waitpid does.
-[[nodiscard]] int reap_program(pid_t pid);
 
 // The exit code of a program that cannot do its work now. It may print a delay, such as 30s.
 inline constexpr int exit_retry = 75;
@@ -62,6 +48,8 @@ struct ProgramEnd {
     std::string last_words{};  // the last line on its standard error
     std::string errors{};      // the end of its standard error
 };
+
+[[nodiscard]] ProgramEnd program_end(const ChildEnd& end);
 
 // Asks one run of a program to end, from another thread.
 class Halt {
@@ -101,9 +89,9 @@ public:
     void stop();
 
 private:
-    [[nodiscard]] pid_t start(const std::array<int, 3>& files,
+    [[nodiscard]] Child start(const std::array<int, 3>& files,
                               const std::vector<std::string>& variables);
-    [[nodiscard]] ProgramEnd reap(pid_t pid);
+    [[nodiscard]] ProgramEnd reap(Child& child);
 
     const std::vector<std::string> words_;
     const std::size_t output_max_;

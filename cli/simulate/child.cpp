@@ -9,7 +9,6 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -115,25 +114,23 @@ std::string assertion_in(std::string_view errors) {
     return "assertion " + std::string(place.substr(0, place.find(": ")));
 }
 
-Ended ended_of(int status, const rusage& used, std::string errors) {
+Ended ended_of(const ChildEnd& end, std::string errors) {
     Ended ended;
-    ended.cpu = duration_of(used.ru_utime) + duration_of(used.ru_stime);
-    ended.memory = static_cast<std::uint64_t>(used.ru_maxrss) * 1024;
-    const int exit = WIFEXITED(status) ? WEXITSTATUS(status) : 0;
-    const int signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
-    if (signal == SIGABRT) {
+    ended.cpu = duration_of(end.used.ru_utime) + duration_of(end.used.ru_stime);
+    ended.memory = static_cast<std::uint64_t>(end.used.ru_maxrss) * 1024;
+    if (end.signal == SIGABRT) {
         ended.ending = Ending::assertion;
         ended.what = assertion_in(errors);
-    } else if (signal == SIGXCPU) {
+    } else if (end.signal == SIGXCPU) {
         ended.ending = Ending::out_of_time;
         ended.what = "CPU time limit exceeded";
-    } else if (signal != 0) {
+    } else if (end.signal != 0) {
         ended.ending = Ending::signal;
-        ended.what = fmt::format("signal {}", signal);
-    } else if (exit == forbidden_exit) {
+        ended.what = fmt::format("signal {}", end.signal);
+    } else if (end.code == forbidden_exit) {
         ended.ending = Ending::forbidden;
         ended.what = "forbidden " + forbidden_call(errors).value_or("call");
-    } else if (exit != 0) {
+    } else if (end.code != 0) {
         ended.ending = Ending::threw;
         ended.what = "exception";
     }
@@ -174,29 +171,6 @@ Result<SimChild> SimChild::start(const Work& work, Duration cpu) {
     return SimChild(pid, std::move(pipe->out), std::move(errors));
 }
 
-SimChild::SimChild(SimChild&& other) noexcept
-    : pid_(std::exchange(other.pid_, 0)),
-      bytes_(std::move(other.bytes_)),
-      errors_(std::move(other.errors_)),
-      began_(other.began_),
-      guarded_(other.guarded_) {}
-
-SimChild& SimChild::operator=(SimChild&& other) noexcept {
-    std::swap(pid_, other.pid_);
-    std::swap(bytes_, other.bytes_);
-    std::swap(errors_, other.errors_);
-    std::swap(began_, other.began_);
-    std::swap(guarded_, other.guarded_);
-    return *this;
-}
-
-SimChild::~SimChild() {
-    if (pid_ <= 0) return;
-    ::kill(pid_, SIGKILL);
-    while (::waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) {
-    }
-}
-
 bool SimChild::read(std::string& bytes) {
     std::array<char, read_max> part{};
     ssize_t size = 0;
@@ -214,13 +188,9 @@ bool SimChild::read(std::string& bytes) {
 }
 
 Ended SimChild::end() {
-    STARLING_ASSERT(pid_ > 0);
-    int status = 0;
-    rusage used{};
-    while (::wait4(pid_, &status, 0, &used) < 0 && errno == EINTR) {
-    }
-    pid_ = 0;
-    return ended_of(status, used, text_in(errors_.get()));
+    STARLING_ASSERT(child_.is_running());
+    const ChildEnd end = child_.reap();
+    return ended_of(end, text_in(errors_.get()));
 }
 
 Result<void> SimCrew::start(std::uint64_t number, const Work& work) {

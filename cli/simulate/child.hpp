@@ -13,6 +13,7 @@
 #pragma once
 
 #include "base/moment.hpp"
+#include "cli/exec/child.hpp"
 #include "cli/signals.hpp"
 #include "server/common/descriptor.hpp"
 #include <starling/error.hpp>
@@ -68,10 +69,6 @@ public:
     // child.
     [[nodiscard]] static Result<SimChild> start(const Work& work, Duration cpu = child_cpu_max);
 
-    SimChild(SimChild&& other) noexcept;
-    SimChild& operator=(SimChild&& other) noexcept;
-    ~SimChild();  // kills it
-
     // Readable when there are bytes, and at the end.
     [[nodiscard]] int fd() const { return bytes_.get(); }
 
@@ -86,11 +83,11 @@ public:
 
 private:
     SimChild(pid_t pid, Descriptor bytes, Descriptor errors)
-        : pid_(pid), bytes_(std::move(bytes)), errors_(std::move(errors)) {}
+        : bytes_(std::move(bytes)), errors_(std::move(errors)), child_(pid) {}
 
-    pid_t pid_ = 0;
     Descriptor bytes_;
     Descriptor errors_;
+    Child child_;
     bool began_ = false;
     bool guarded_ = false;
 };

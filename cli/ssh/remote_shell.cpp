@@ -1,12 +1,11 @@
 #include "cli/ssh/remote_shell.hpp"
 
-#include "cli/exec/programs.hpp"
+#include "cli/exec/child.hpp"
 #include "server/common/descriptor.hpp"
 #include "server/common/words.hpp"
 
 #include <fmt/format.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -29,20 +28,20 @@ struct SshRun {
     std::chrono::steady_clock::time_point until{};
     Descriptor out{::memfd_create("ssh-out", MFD_CLOEXEC)};
     Descriptor err{::memfd_create("ssh-err", MFD_CLOEXEC)};
-    pid_t pid = -1;
+    Child child{};
 };
 
-pid_t start_ssh(std::vector<std::string> words, const SshHost& host, const std::string& script,
+Child start_ssh(std::vector<std::string> words, const SshHost& host, const std::string& script,
                 const SshRun& run) {
     const Descriptor input(::memfd_create("ssh-in", MFD_CLOEXEC));
     const bool is_ready =
         run.out.is_open() && run.err.is_open() &&
         ::pwrite(input.get(), script.data(), script.size(), 0) == std::ssize(script);
-    if (!is_ready) return -1;
+    if (!is_ready) return {};
     // The first value of an option applies, so those of the user take precedence.
     words.insert(words.end(), {"-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "--",
                                host.login, "sh -s"});
-    return start_program(std::move(words), {}, {input.get(), run.out.get(), run.err.get()});
+    return Child::start(std::move(words), {}, {input.get(), run.out.get(), run.err.get()});
 }
 
 std::string end_of_output(const Descriptor& file) {
@@ -54,23 +53,17 @@ std::string end_of_output(const Descriptor& file) {
     return text;
 }
 
-bool has_ssh_ended(pid_t pid) {
-    siginfo_t info{};
-    const int result = ::waitid(P_PID, static_cast<id_t>(pid), &info, WEXITED | WNOHANG | WNOWAIT);
-    return result != 0 || info.si_pid != 0;
-}
-
-RemoteOutput finish_ssh(const SshRun& run, std::chrono::milliseconds limit) {
-    const bool is_late = !has_ssh_ended(run.pid);
-    if (is_late) ::kill(-run.pid, SIGKILL);
-    const int status = reap_program(run.pid);
+RemoteOutput finish_ssh(SshRun& run, std::chrono::milliseconds limit) {
+    const bool is_late = !run.child.has_ended();
+    if (is_late) run.child.signal(SIGKILL);
+    const ChildEnd end = run.child.reap();
     RemoteOutput output{end_of_output(run.out), "ssh did not finish in " + duration_text(limit)};
     if (is_late) return output;
     std::string errors = end_of_output(run.err);
     std::erase(errors, '\r');
     const std::vector<std::string> lines = split(errors, '\n');
-    output.cause = WIFEXITED(status) ? fmt::format("ssh exited with code {}", WEXITSTATUS(status))
-                                     : fmt::format("ssh was ended by signal {}", WTERMSIG(status));
+    output.cause = end.signal == 0 ? fmt::format("ssh exited with code {}", end.code)
+                                   : fmt::format("ssh was ended by signal {}", end.signal);
     if (!lines.empty()) output.cause += ": " + shortened(lines.back(), 300);
     return output;
 }
@@ -86,8 +79,8 @@ std::vector<RemoteOutput> run_on_hosts(const std::vector<std::string>& ssh, cons
         const auto now = std::chrono::steady_clock::now();
         if (next < hosts.size() && runs.size() < ssh_connections_max) {
             SshRun run{next, now + limit};
-            run.pid = start_ssh(ssh, hosts[next], script(hosts[next]), run);
-            if (run.pid > 0) {
+            run.child = start_ssh(ssh, hosts[next], script(hosts[next]), run);
+            if (run.child.is_running()) {
                 runs.push_back(std::move(run));
             } else {
                 outputs[next].cause = "cannot start ssh: " + std::generic_category().message(errno);
@@ -96,8 +89,8 @@ std::vector<RemoteOutput> run_on_hosts(const std::vector<std::string>& ssh, cons
             continue;
         }
         std::this_thread::sleep_for(std::chrono::milliseconds(10));
-        runs.remove_if([&](const SshRun& run) {
-            if (now < run.until && !has_ssh_ended(run.pid)) return false;
+        runs.remove_if([&](SshRun& run) {
+            if (now < run.until && !run.child.has_ended()) return false;
             outputs[run.host] = finish_ssh(run, limit);
             return true;
         });
