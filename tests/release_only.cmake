@@ -17,7 +17,7 @@ add_subdirectory(budgets budgets.dir)
 
 starling_script_test(python_packages LABELS install TIMEOUT 600
   COMMAND ${scripts}/python --install PROPERTIES FIXTURES_SETUP python_packages)
-file(GLOB files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/python/tests/test_*.py)
+file(GLOB_RECURSE files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/python/tests/test_*.py)
 set(options_of_python_docs -k "not guides")
 set(options_of_python_receipts --sim-jobs 1 --sim-hang 3600)
 set(labels_of_python_receipts clockless)  # it only simulates
@@ -33,7 +33,7 @@ foreach(file IN LISTS files)
     PROPERTIES FIXTURES_REQUIRED python_packages)
 endforeach()
 starling_script_test(python_guides LABELS python
-  COMMAND ${scripts}/python --file ${PROJECT_SOURCE_DIR}/python/tests/test_docs.py -k guides
+  COMMAND ${scripts}/python --file ${PROJECT_SOURCE_DIR}/python/tests/distribution/test_docs.py -k guides
   PROPERTIES FIXTURES_REQUIRED python_packages)
 set_tests_properties(python_guides python_wheel PROPERTIES COST 1000 TIMEOUT 1800)
 set_tests_properties(python_large_values PROPERTIES RUN_SERIAL ON)  # it saturates the machine

@@ -1,4 +1,4 @@
-// The defences that need a browser. python/tests/test_console.py has the others.
+// The defences that need a browser. python/tests/operations/test_console.py has the others.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, request } from "node:http";

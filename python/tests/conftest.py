@@ -28,7 +28,7 @@ FRAMEWORKS = {
     "a2a": "a2a",
 }
 MISSING = [name for name, module in FRAMEWORKS.items() if not importlib.util.find_spec(module)]
-collect_ignore_glob = [f"test_{name}*.py" for name in MISSING]
+collect_ignore_glob = [f"integrations/test_{name}*.py" for name in MISSING]
 
 os.environ.update(
     LANGSMITH_TRACING="false",

@@ -1,4 +1,4 @@
-// The locks, reservations and votes of tasks, when nodes fail. python/tests/test_task_resources.py
+// The locks, reservations and votes of tasks, when nodes fail. python/tests/steps/test_task_resources.py
 // has their use in handlers.
 #include "tests/node/step_mesh.hpp"
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import starling
 from starling.testing import simulate
 
-GUIDE = (Path(__file__).resolve().parents[2] / "docs/guides/patterns.md").read_text()
+GUIDE = (Path(__file__).resolve().parents[3] / "docs/guides/patterns.md").read_text()
 
 under_faults = simulate(seeds=8, within=3000, policy={"records": {"jobs/": {"strict": True}}})
 

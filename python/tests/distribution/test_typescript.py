@@ -22,7 +22,7 @@ from test_docs import Shell
 import starling
 from starling.testing import PrivateMesh
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 PACKAGE = ROOT / "typescript"
 GUIDES = {page.stem: page.read_text() for page in ROOT.glob("docs/guides/typescript*.md")}
 

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).resolve().parents[2]
-MISTAKES = ROOT / "python" / "tests" / "typed_programs" / "mistakes.py"
+ROOT = Path(__file__).resolve().parents[3]
+MISTAKES = ROOT / "python" / "tests" / "client" / "typed_programs" / "mistakes.py"
 PROGRAMS = [str(each) for each in (MISTAKES, *sorted(ROOT.glob("examples/python/*.py")))]
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "starling", "mypy-users")
 

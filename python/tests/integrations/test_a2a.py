@@ -90,7 +90,8 @@ def mesh() -> Iterator[PrivateMesh]:
             admin.push_contract("number", SCHEMA)
             admin.apply_policy({"skills": {"typed": {"contract": "number/1"}}})
         # In this process, its pool of connections would look like sockets that a test has leaked.
-        with subprocess.Popen([sys.executable, __file__, mesh.address(3)]) as process:
+        command = [sys.executable, "-m", "integrations.test_a2a", mesh.address(3)]
+        with subprocess.Popen(command, cwd=Path(__file__).parents[1]) as process:
             try:
                 with mesh.connect_sync(timeout=PATIENCE) as client:
                     client.offer("echo", within=PATIENCE)

@@ -19,7 +19,7 @@ from mesh import free_ports
 from starling.testing.private_mesh import is_redirected
 from starling.transport import program
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 GUIDE = (ROOT / "docs/guides/team.md").read_text()
 
 

@@ -146,7 +146,7 @@ def test_the_example_recalls_by_meaning() -> None:
             hub.hf_hub_download("Xenova/all-MiniLM-L6-v2", name)
     except OSError as error:
         pytest.skip(f"the model is not available: {error}")
-    example = Path(__file__).parents[2] / "examples/python/shared_memory.py"
+    example = Path(__file__).parents[3] / "examples/python/shared_memory.py"
     with PrivateMesh() as mesh, mesh.as_default():
         command = [sys.executable, str(example)]
         done = subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)

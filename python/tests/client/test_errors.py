@@ -10,7 +10,7 @@ import pytest
 
 import starling
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 GENERATOR = runpy.run_path(str(ROOT / "scripts/named_errors"))
 ENTRIES = GENERATOR["entries_in"](GENERATOR["CATALOGUE"].read_text())
 

@@ -226,6 +226,6 @@ def test_commands_and_the_blocking_client_share_a_limit(dev: PrivateMesh) -> Non
 
 
 def test_the_example_ships_ten_orders(dev: PrivateMesh) -> None:
-    command = [sys.executable, str(Path(__file__).parents[2] / "examples/python/credit_limit.py")]
+    command = [sys.executable, str(Path(__file__).parents[3] / "examples/python/credit_limit.py")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
     assert done.stdout.endswith("shipped for 991.50 EUR; 8.5 of 1000 is free\n"), done.stderr

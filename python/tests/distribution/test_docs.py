@@ -29,7 +29,7 @@ from conftest import PATIENCE
 
 from starling.testing import PrivateMesh
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 GUIDES = sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/guides/*.md"))
 GUIDES = [page for page in GUIDES if "typescript" not in page]  # test_typescript.py runs those
 PAGES = ["README.md", "python/README.md", "docs/start.md", "docs/reference/policy.md", *GUIDES]

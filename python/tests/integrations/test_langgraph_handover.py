@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 from langgraph.graph import START, StateGraph
-from test_handover import across_a_drain, until_draining
+from steps.test_handover import across_a_drain, until_draining
 from test_langgraph_serve import Notes
 
 import starling

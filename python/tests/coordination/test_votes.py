@@ -275,7 +275,7 @@ def test_a_shell_elector_is_asked_again_after_exit_code_75(
 
 
 def test_the_close_refund_of_the_example_ends_with_a_human(dev: PrivateMesh) -> None:
-    program = Path(__file__).parents[2] / "examples" / "python" / "refund_vote.py"
+    program = Path(__file__).parents[3] / "examples" / "python" / "refund_vote.py"
     with subprocess.Popen([sys.executable, str(program)], stdout=subprocess.PIPE, text=True) as run:
         try:
             assert run.stdout

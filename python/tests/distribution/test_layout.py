@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-LAYOUT = Path(__file__).parents[2] / "scripts" / "layout"
+LAYOUT = Path(__file__).parents[3] / "scripts" / "layout"
 
 
 @pytest.fixture

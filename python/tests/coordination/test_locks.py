@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 from fake_node import HANG, fake_node
-from test_broken import held
+from client.test_broken import held
 
 import starling
 from starling.testing import PrivateMesh

@@ -20,7 +20,7 @@ from conftest import PATIENCE
 import starling
 from starling.transport import places
 
-PACKAGING = Path(__file__).parents[2] / "packaging"
+PACKAGING = Path(__file__).parents[3] / "packaging"
 CHECKS = ["node", "reachability", "quorum", "clocks", "disk", "storage", "versions", "certificate"]
 
 

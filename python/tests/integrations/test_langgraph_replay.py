@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from conftest import PATIENCE
-from test_replay_command import shop_in, verdicts_in
+from steps.test_replay_command import shop_in, verdicts_in
 
 from starling.workers.launcher import load_agent
 

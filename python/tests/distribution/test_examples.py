@@ -13,7 +13,7 @@ from conftest import PATIENCE
 
 from starling.testing import PrivateMesh
 
-EXAMPLES = Path(__file__).parents[2] / "examples" / "python"
+EXAMPLES = Path(__file__).parents[3] / "examples" / "python"
 
 
 def test_three_agents_never_contradict_each_other(dev: PrivateMesh) -> None:

@@ -22,7 +22,7 @@ import starling
 from starling.a2a.server import Gateway
 from starling.testing import PrivateMesh
 
-GUIDE = Path(__file__).parents[2] / "docs/guides/a2a.md"
+GUIDE = Path(__file__).parents[3] / "docs/guides/a2a.md"
 HEADERS = {"A2A-Version": "1.0"}
 INTERNAL_ERROR, TASK_NOT_FOUND = -32603, -32001
 SECRET = "password=hunter2"

@@ -16,7 +16,7 @@ from conftest import PATIENCE
 
 from starling.testing import PrivateMesh
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 
 
 @pytest.fixture(scope="module")

@@ -14,7 +14,7 @@ import pytest
 
 from starling.testing import PrivateMesh
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 FIRST = (ROOT / "docs/guides/python.md").read_text().split("```python\n")[1].split("```")[0]
 PIP = (sys.executable, "-m", "pip", "--quiet")
 LOCAL = ("--no-index", "--no-deps", "--no-build-isolation")

@@ -12,7 +12,7 @@ from conftest import FRAMEWORKS
 
 from starling.adapters.extras import MissingExtra, needs
 
-PROJECT = tomllib.loads((Path(__file__).parents[1] / "pyproject.toml").read_text())["project"]
+PROJECT = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text())["project"]
 HIDDEN = [*FRAMEWORKS.values(), "langchain_core", "ormsgpack", "openai", "pydantic", "uvicorn"]
 
 

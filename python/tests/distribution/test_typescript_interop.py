@@ -19,7 +19,7 @@ from conftest import PATIENCE
 
 from starling.testing import PrivateMesh
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 PACKAGE = ROOT / "typescript/dist/index.js"
 
 # Each step adds to a counter of its name, and its result names the language.

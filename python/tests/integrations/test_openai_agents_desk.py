@@ -28,7 +28,7 @@ from starling.testing import PrivateMesh
 from starling.testing.private_mesh import is_redirected
 from starling.transport import program
 
-DESK = Path(__file__).parents[2] / "examples" / "support_desk"
+DESK = Path(__file__).parents[3] / "examples" / "support_desk"
 ASKING = "I am sorry about that. Let me ask a colleague to approve your refund."
 
 

@@ -16,7 +16,7 @@ from mesh import await_true
 import starling
 from starling.transport.proxies import Chunks
 
-UNPACKED = Path(__file__).parents[2] / "build/nginx/usr/sbin"  # by scripts/python
+UNPACKED = Path(__file__).parents[3] / "build/nginx/usr/sbin"  # by scripts/python
 NGINX = shutil.which("nginx", path=f"{UNPACKED}:{os.environ['PATH']}:/usr/sbin")
 
 

@@ -75,7 +75,7 @@ def test_the_command_line_adds_and_lists_marks(dev: PrivateMesh) -> None:
 
 
 def test_ants_find_the_fastest_route_again_after_it_changes(dev: PrivateMesh) -> None:
-    command = [sys.executable, str(Path(__file__).parents[2] / "examples/python/ant_routes.py")]
+    command = [sys.executable, str(Path(__file__).parents[3] / "examples/python/ant_routes.py")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
     assert "most agents take the bridge\nthe bridge slows down\n" in done.stdout, done.stderr
     assert done.stdout.endswith("most agents take the tunnel\n")

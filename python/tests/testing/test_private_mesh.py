@@ -8,13 +8,13 @@ import sys
 from pathlib import Path
 
 import pytest
-from test_run_command import is_alive, until
+from client.test_run_command import is_alive, until
 
 import starling
 from starling.testing import PrivateMesh
 
 ENVIRONMENT = {"PYTHONPATH": str(Path(starling.__file__).parents[1])}
-EXAMPLES = Path(__file__).parents[2] / "examples" / "python"
+EXAMPLES = Path(__file__).parents[3] / "examples" / "python"
 USERS_TESTS = """
 import os, subprocess, pytest, starling
 
