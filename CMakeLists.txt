@@ -30,7 +30,7 @@ option(STARLING_WERROR "Treat warnings as errors" OFF)
 option(STARLING_FUZZ "Build the fuzz targets: needs clang, see the preset fuzz" OFF)
 option(STARLING_POINTER_CHECKS "Have sanitizers check every use of a pointer" OFF)
 option(STARLING_MUTANTS "Plant the mistakes of sim/mutants.hpp, each off until chosen" OFF)
-set(STARLING_ARCHIVES "" CACHE PATH "The static libraries of scripts/standalone")
+set(STARLING_ARCHIVES "" CACHE PATH "The static libraries of scripts/release/standalone")
 set(STARLING_SANITIZE "" CACHE STRING "Sanitizers: address,undefined or thread; empty for none")
 
 if(STARLING_BUILD_PROGRAMS OR STARLING_BUILD_TESTS)

@@ -1,4 +1,4 @@
-# scripts/site builds the manual with this configuration.
+# scripts/release/site builds the manual with this configuration.
 site_name: Starling
 site_dir: build/site
 use_directory_urls: false

@@ -1,5 +1,5 @@
 // Which mutants (base/mutant.hpp) a process has passed. A test can only find those that it reaches,
-// so scripts/mutants runs no others.
+// so scripts/measure/mutants runs no others.
 //
 // Exists only with STARLING_MUTANTS. Thread safe.
 #pragma once

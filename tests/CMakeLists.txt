@@ -16,7 +16,7 @@ starling_script_test(tidy LABELS tree
 starling_script_test(tidy_self_test LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/tidy.py --self-test)
 starling_script_test(mutants_table LABELS tree
-  COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/scripts/mutants --check)
+  COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/scripts/measure/mutants --check)
 starling_script_test(format LABELS tree COMMAND ${PROJECT_SOURCE_DIR}/scripts/format --check)
 starling_script_test(nightly_stages LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/nightly_test.py)

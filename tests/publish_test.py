@@ -1,4 +1,4 @@
-"""scripts/publish attaches a complete set of packages, and only to the tag of their version."""
+"""scripts/release/publish attaches a complete set of packages, and only to the tag of their version."""
 
 import os
 import shutil
@@ -34,8 +34,9 @@ class Publish(unittest.TestCase):
         self.write("include/starling/version.hpp", '#define STARLING_VERSION_TEXT "1.2.3"\n')
         self.write("CHANGELOG.md", "# Changelog\n\n## 1.2.3\n\n## 1.2.2\n")
         self.write("scripts/gh", GH.format(root=self.root)).chmod(0o755)
-        for name in "publish", "usage.sh":
-            shutil.copy(ROOT / "scripts" / name, self.root / "scripts")
+        (self.root / "scripts/release").mkdir()
+        for name in "scripts/release/publish", "scripts/usage.sh":
+            shutil.copy(ROOT / name, self.root / name)
         self.git("init", "--quiet")
         self.git("commit", "--quiet", "--allow-empty", "--no-gpg-sign", "--message=first")
         build = f"1.2.3+20270104120000.g{self.git('rev-parse', '--short=7', 'HEAD')}"
@@ -54,7 +55,7 @@ class Publish(unittest.TestCase):
 
     def publish(self, *words):
         environment = os.environ | {"PATH": f"{self.root / 'scripts'}:{os.environ['PATH']}"}
-        command = [self.root / "scripts/publish", *words]
+        command = [self.root / "scripts/release/publish", *words]
         return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
 
     def calls_of(self, *words):

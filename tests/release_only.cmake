@@ -76,4 +76,4 @@ starling_script_test(console_screens LABELS console TIMEOUT 400
 
 starling_script_test(lint_shell LABELS lint COMMAND ${scripts}/lint --shell)
 starling_script_test(lint_python LABELS lint TIMEOUT 300
-  COMMAND ${scripts}/lint_python PROPERTIES FIXTURES_REQUIRED python_packages)
+  COMMAND ${scripts}/ci/lint_python PROPERTIES FIXTURES_REQUIRED python_packages)

@@ -42,10 +42,11 @@ class Scripts(unittest.TestCase):
         self.assertFalse((self.copy / "build").exists())
 
     def test_every_shell_script_prints_its_opening_comment_as_help(self):
-        scripts = [path for path in (ROOT / "scripts").iterdir() if path.is_file()]
-        heads = {path.name: path.read_text().splitlines()[:2] for path in scripts}
+        folder = ROOT / "scripts"
+        scripts = [path for path in folder.rglob("*") if path.is_file() and not path.suffix]
+        heads = {str(path.relative_to(folder)): path.read_text().splitlines() for path in scripts}
         shell = {name: head[1] for name, head in heads.items() if head[0].endswith("env bash")}
-        self.assertIn("demo", shell)
+        self.assertLessEqual({"demo", "ci/fuzz"}, shell.keys())
         for name, comment in shell.items():
             for option in "-h", "--help":
                 with self.subTest(name):
@@ -61,7 +62,7 @@ class Scripts(unittest.TestCase):
             ("build", ["nosuch"], "there is no preset nosuch"),
             ("wheel", ["--fast"], "unknown argument --fast"),
             ("wheel", [], "needs a git clone"),
-            ("standalone", ["riscv64"], "cannot build for riscv64"),
+            ("release/standalone", ["riscv64"], "cannot build for riscv64"),
             ("package", ["--machine", "arm"], "needs x86_64 or aarch64"),
             ("package", ["--program", "starling", "standalone"], "not standalone"),
             ("package", [], "needs a git clone"),

@@ -25,7 +25,7 @@ jobs:
           persist-credentials: false
       - name: Let root use the runner's clone
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: scripts/publish --check "$GITHUB_REF_NAME"
+      - run: scripts/release/publish --check "$GITHUB_REF_NAME"
       - run: scripts/package --machine "$MACHINE"
       - name: Run the demo with the single file
         if: matrix.machine == 'x86_64'
@@ -55,7 +55,7 @@ jobs:
           pattern: packages-*
           merge-multiple: true
           path: build/package
-      - run: scripts/publish "$GITHUB_REF_NAME"
+      - run: scripts/release/publish "$GITHUB_REF_NAME"
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}

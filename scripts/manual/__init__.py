@@ -1,1 +1,1 @@
-"""The tools behind scripts/docs and scripts/site."""
+"""The tools behind scripts/docs and scripts/release/site."""

@@ -1,4 +1,4 @@
-// Counts the work of one kind of operation on three simulated nodes, for scripts/budgets.
+// Counts the work of one kind of operation on three simulated nodes, for scripts/measure/budgets.
 //
 //      work_counts set|event|task|idle_tick      prints the totals of all nodes as JSON
 //
@@ -242,7 +242,7 @@ private:
     std::uint64_t done_ = 0;
 };
 
-// scripts/budgets has callgrind count the instructions of this function, by its name.
+// scripts/measure/budgets has callgrind count the instructions of this function, by its name.
 [[gnu::noinline]] std::uint64_t run_counted_operations(Scenario& scenario) {
     const std::uint64_t before = allocations();
     scenario.run(counted_operations);

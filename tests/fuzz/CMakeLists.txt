@@ -1,4 +1,4 @@
-# libFuzzer targets, each for one parser or a group of related ones. scripts/fuzz runs them.
+# libFuzzer targets, each for one parser or a group of related ones. scripts/ci/fuzz runs them.
 starling_fuzz(gossip_fuzz SOURCES gossip_fuzz.cpp COMPONENTS gossip)
 starling_fuzz(batch_fuzz SOURCES batch_fuzz.cpp COMPONENTS crdt)
 starling_fuzz(register_fuzz SOURCES register_fuzz.cpp COMPONENTS quorum)

@@ -26,7 +26,7 @@ def test_systemd_accepts_the_unit_and_rates_it_as_hardened(network: Network, pro
 
 def test_the_unit_permits_every_system_call_of_a_node(network: Network) -> None:
     require("systemd-analyze", "strace")
-    allowed = runpy.run_path(str(ROOT / "scripts/check_unit"))["allowed_calls"]()
+    allowed = runpy.run_path(str(ROOT / "scripts/release/check_unit"))["allowed_calls"]()
     a, b = network.add("a", "b")
     secret = a.run("starling", "cluster", "secret").stdout
     node = ["starling", "node", "--secret-file=secret", "--peers=a,b", "--api=0.0.0.0:7900"]

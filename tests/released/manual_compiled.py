@@ -1,6 +1,6 @@
 """The C++ and TypeScript examples of a release compile with this version.
 
-scripts/released_manual copies this file among the Python tests of that release.
+scripts/release/released_manual copies this file among the Python tests of that release.
 """
 import subprocess
 import sys

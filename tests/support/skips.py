@@ -9,16 +9,16 @@ EXIT_CODE = 77  # the whole test was skipped
 ALLOWED = [
     ("api", "pointer checks need descriptors", "Every preset but asan-all runs it."),
     ("http_clients", "Go is not installed", "Four other clients send the same requests."),
-    ("interface", "package prometheus", "It installs a server; scripts/test_hosts runs promtool."),
+    ("interface", "package prometheus", "It installs a server; scripts/ci/test_hosts runs promtool."),
     ("machine", "pointer checks need descriptors", "Every preset but asan-all runs it."),
-    ("python_decoding", "needs the type statement", "scripts/newest_python runs it."),
-    ("python_langgraph_saver", "STARLING_NIGHTLY=1", "scripts/newest_frameworks runs it."),
-    ("python_langgraph_serve", "STARLING_NIGHTLY=1", "scripts/newest_frameworks runs it."),
-    ("python_openai_agents_outages", "STARLING_NIGHTLY=1", "scripts/newest_frameworks runs it."),
+    ("python_decoding", "needs the type statement", "scripts/ci/newest_python runs it."),
+    ("python_langgraph_saver", "STARLING_NIGHTLY=1", "scripts/ci/newest_frameworks runs it."),
+    ("python_langgraph_serve", "STARLING_NIGHTLY=1", "scripts/ci/newest_frameworks runs it."),
+    ("python_openai_agents_outages", "STARLING_NIGHTLY=1", "scripts/ci/newest_frameworks runs it."),
     ("python_pydantic_ai_conformance", "needs `fastmcp`", "It tests an optional dependency."),
     ("python_pydantic_ai_conformance", "by_start_order", "It is for another kind of engine."),
     ("python_search", "STARLING_NIGHTLY=1", "It downloads an embedding model."),
-    ("python_simulation", "STARLING_NIGHTLY=1", "scripts/newest_frameworks runs it."),
+    ("python_simulation", "STARLING_NIGHTLY=1", "scripts/ci/newest_frameworks runs it."),
 ]
 if not (Path(__file__).resolve().parents[3] / "shared/data").exists():
     ALLOWED += [

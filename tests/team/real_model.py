@@ -2,7 +2,7 @@
 """Runs examples/team and examples/support_desk against a real model behind llama.cpp's server.
 
 Every task must end with a result, and the charged tokens must equal those in the server's metrics.
-The answers are not judged. scripts/real_model installs the server and the model, and runs this.
+The answers are not judged. scripts/ci/real_model installs the server and the model, and runs this.
 """
 
 import argparse

@@ -59,7 +59,7 @@ def flipped(page):
 @pytest.mark.parametrize("damage", [zeroed, flipped])
 def test_a_damaged_page_is_reported_or_changes_no_value(node, damage, capfd):
     values = {"short": "paid", "long": "pay 100 EUR;" * 1000}
-    if version := os.environ.get("STARLING_TEST_SQLITE"):  # from scripts/newest_sqlite
+    if version := os.environ.get("STARLING_TEST_SQLITE"):  # from scripts/ci/newest_sqlite
         assert version in str(node.must("sql", "select sqlite_version()"))
         values["large"] = "pay 200 EUR;" * 6000
     for key, value in values.items():

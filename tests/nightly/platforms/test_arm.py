@@ -29,7 +29,7 @@ def arm(tmp_path_factory):
 
 
 def test_ten_seeds_have_equal_trace_hashes(program, arm):
-    print(output_of(ROOT / "scripts/check_hash", "--swarm", "--seeds", "10", program, arm))
+    print(output_of(ROOT / "scripts/ci/check_hash", "--swarm", "--seeds", "10", program, arm))
 
 
 def test_a_node_joins_under_the_load_of_the_demo_and_runs_tasks(arm, network):

@@ -1,4 +1,4 @@
-"""Hunts mutants with the unit tests, for scripts/mutants.
+"""Hunts mutants with the unit tests, for scripts/measure/mutants.
 
 Each test case of a program first runs without a mutant, and reports which mutants it reaches
 (tests/chosen_mutant.cpp). A mutant then runs only those cases, the quickest first.
@@ -14,7 +14,7 @@ import sys
 import time
 from collections.abc import Iterable
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = (
     "auction",
     "crdt_test",
