@@ -1,4 +1,4 @@
-# The program, linked with the static archives in STARLING_ARCHIVES, which scripts/release/standalone makes.
+# The program, linked with the archives in STARLING_ARCHIVES, from scripts/release/standalone.
 # glibc stays shared: it resolves names through the machine's own modules, and simulations of Python
 # agents preload a library.
 add_executable(starling_standalone cli/main.cpp)

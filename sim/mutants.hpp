@@ -1,6 +1,6 @@
 // The planted mistakes (base/mutant.hpp): what each gets wrong, and which invariant should tell.
 //
-//      scripts/measure/mutants ──> for each: seeds until an invariant breaks ──> how many it took
+//   scripts/measure/mutants ──> for each: seeds until an invariant breaks ──> how many it took
 //
 // Invariants:
 //   I1  Numbers rise; each stands in the named file, once, and nowhere else.

@@ -1,4 +1,4 @@
-"""scripts/release/publish attaches a complete set of packages, and only to the tag of their version."""
+"""scripts/release/publish attaches all packages of a version, and only to that version's tag."""
 
 import os
 import shutil

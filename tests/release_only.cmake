@@ -33,7 +33,8 @@ foreach(file IN LISTS files)
     PROPERTIES FIXTURES_REQUIRED python_packages)
 endforeach()
 starling_script_test(python_guides LABELS python
-  COMMAND ${scripts}/python --file ${PROJECT_SOURCE_DIR}/python/tests/distribution/test_docs.py -k guides
+  COMMAND ${scripts}/python --file ${PROJECT_SOURCE_DIR}/python/tests/distribution/test_docs.py
+    -k guides
   PROPERTIES FIXTURES_REQUIRED python_packages)
 set_tests_properties(python_guides python_wheel PROPERTIES COST 1000 TIMEOUT 1800)
 set_tests_properties(python_large_values PROPERTIES RUN_SERIAL ON)  # it saturates the machine

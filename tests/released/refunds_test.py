@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """A mesh of 346b8df2 upgrades while that release's workers run refunds under kills.
 
-    scripts/release/released 346b8df2 && python3 tests/released/refunds_test.py [--refunds N] [--seed N]
+    scripts/release/released 346b8df2
+    python3 tests/released/refunds_test.py [--refunds N] [--seed N]
 
 Today's workers then take over a refund at every point of the pipeline, and the books must be exact
 (tests/replay/refunds.py). This process uses the released package too, because it serves a skill.

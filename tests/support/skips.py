@@ -9,7 +9,8 @@ EXIT_CODE = 77  # the whole test was skipped
 ALLOWED = [
     ("api", "pointer checks need descriptors", "Every preset but asan-all runs it."),
     ("http_clients", "Go is not installed", "Four other clients send the same requests."),
-    ("interface", "package prometheus", "It installs a server; scripts/ci/test_hosts runs promtool."),
+    ("interface", "package prometheus",
+     "It installs a server; scripts/ci/test_hosts runs promtool."),
     ("machine", "pointer checks need descriptors", "Every preset but asan-all runs it."),
     ("python_decoding", "needs the type statement", "scripts/ci/newest_python runs it."),
     ("python_langgraph_saver", "STARLING_NIGHTLY=1", "scripts/ci/newest_frameworks runs it."),

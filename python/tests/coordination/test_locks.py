@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from fake_node import HANG, fake_node
 from client.test_broken import held
+from fake_node import HANG, fake_node
 
 import starling
 from starling.testing import PrivateMesh

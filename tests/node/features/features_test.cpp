@@ -1,4 +1,5 @@
-// The pure parts of features. The simulator and python/tests/features/test_features.py cover the protocol.
+// The pure parts of features. The simulator and python/tests/features/test_features.py cover the
+// protocol.
 #include "node/services/features/feature_records.hpp"
 #include "node/services/features/feature_store.hpp"
 

@@ -1,5 +1,5 @@
-// The locks, reservations and votes of tasks, when nodes fail. python/tests/steps/test_task_resources.py
-// has their use in handlers.
+// The locks, reservations and votes of tasks, when nodes fail.
+// python/tests/steps/test_task_resources.py has their use in handlers.
 #include "tests/node/step_mesh.hpp"
 
 #include <catch2/catch.hpp>
