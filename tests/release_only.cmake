@@ -21,7 +21,8 @@ file(GLOB_RECURSE files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/python/tests/tes
 set(options_of_python_docs -k "not guides")
 set(options_of_python_receipts --sim-jobs 1 --sim-hang 3600)
 set(labels_of_python_receipts clockless)  # it only simulates
-foreach(name python_merged_patches python_whole_types)
+foreach(name python_event_reports python_merged_patches python_ordered_tasks python_retry_settings
+    python_skill_figures python_task_costs python_whole_types)
   set(options_of_${name} --sim-jobs 1 --sim-hang 3600)
   set(labels_of_${name} clockless)
 endforeach()
