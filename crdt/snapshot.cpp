@@ -72,20 +72,6 @@ bool LogGone::decode(Reader& in, LogGone& out) {
     return in.ok();
 }
 
-void SnapshotWanted::encode(Writer& out) const {
-    out.list(bytes == 0 ? 2 : 3);
-    out.uint(number);
-    out.uint(part);
-    if (bytes != 0) out.uint(bytes);
-}
-
-bool SnapshotWanted::decode(Reader& in, SnapshotWanted& out) {
-    out.number = in.uint();
-    out.part = in.uint();
-    if (in.remaining() > 0) out.bytes = in.uint();
-    return in.ok();
-}
-
 void SnapshotSlot::encode(Writer& out) const {
     out.list(5);
     out.text(key.key);

@@ -14,6 +14,7 @@
 #pragma once
 
 #include "base/codec.hpp"
+#include "base/fields.hpp"
 #include "base/kinds.hpp"
 #include "crdt/origins.hpp"
 #include "crdt/values.hpp"
@@ -41,8 +42,7 @@ struct SnapshotWanted {
     std::uint64_t part = 0;
     std::uint64_t bytes = 0;  // level 16: of its slots, of which it has one at least; 0: any
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, SnapshotWanted& out);
+    STARLING_FIELDS_LATER((number, part), bytes)
 };
 
 struct SnapshotHead {

@@ -17,14 +17,6 @@ std::uint32_t read_u32(Reader& in) {
     return static_cast<std::uint32_t>(in.uint(UINT32_MAX));
 }
 
-Cause read_cause(Reader& in) {
-    return static_cast<Cause>(in.uint(static_cast<std::uint64_t>(Cause::refused)));
-}
-
-Vote read_vote(Reader& in) {
-    return static_cast<Vote>(in.uint(static_cast<std::uint64_t>(Vote::down_refused)));
-}
-
 // Every cell is a byte string of its own, so that one bad cell spoils no other (I1).
 template <class Cell>
 void encode_cells(Writer& out, const std::vector<Cell>& cells) {
@@ -117,46 +109,6 @@ bool Introduction::decode(Reader& in, Introduction& out) {
     while (addresses.remaining() > 0) {
         out.addresses.emplace_back(addresses.text(limits::address_bytes));
     }
-    return in.ok();
-}
-
-void Death::encode(Writer& out) const {
-    out.list(5);
-    out.id(node);
-    out.ordinal(boot);
-    out.ordinal(incarnation);
-    out.uint(static_cast<std::uint64_t>(cause));
-    out.uint(age_s);
-}
-
-bool Death::decode(Reader& in, Death& out) {
-    out.node = in.id<NodeId>();
-    out.boot = in.ordinal<Boot>();
-    out.incarnation = in.ordinal<Incarnation>();
-    out.cause = read_cause(in);
-    out.age_s = read_u32(in);
-    return in.ok();
-}
-
-void Opinion::encode(Writer& out) const {
-    out.list(7);
-    out.id(subject);
-    out.ordinal(boot);
-    out.ordinal(incarnation);
-    out.id(observer);
-    out.ordinal(observer_boot);
-    out.uint(sequence);
-    out.uint(static_cast<std::uint64_t>(vote));
-}
-
-bool Opinion::decode(Reader& in, Opinion& out) {
-    out.subject = in.id<NodeId>();
-    out.boot = in.ordinal<Boot>();
-    out.incarnation = in.ordinal<Incarnation>();
-    out.observer = in.id<NodeId>();
-    out.observer_boot = in.ordinal<Boot>();
-    out.sequence = in.uint();
-    out.vote = read_vote(in);
     return in.ok();
 }
 

@@ -14,6 +14,7 @@
 // Values: thread safe to read.
 #pragma once
 
+#include "base/bounded_fields.hpp"
 #include "base/codec.hpp"
 #include "base/ids.hpp"
 #include "base/kinds.hpp"
@@ -103,8 +104,7 @@ struct Death {
     Cause cause = Cause::silent;
     std::uint32_t age_s = 0;  // since the verdict, so that everybody forgets at about the same time
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Death& out);
+    STARLING_BOUNDED_FIELDS(node, boot, incarnation, up_to(cause, Cause::refused), age_s)
 };
 
 enum class Vote : std::uint8_t { up, down_silent, down_refused };
@@ -123,8 +123,8 @@ struct Opinion {
     std::uint64_t sequence = 0;  // rises within the observer's boot
     Vote vote = Vote::up;
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Opinion& out);
+    STARLING_BOUNDED_FIELDS(subject, boot, incarnation, observer, observer_boot, sequence,
+                            up_to(vote, Vote::down_refused))
 };
 
 struct Cells {

@@ -3,6 +3,7 @@
 // Values: thread safe.
 #pragma once
 
+#include "base/bounded_fields.hpp"
 #include "base/limits.hpp"
 #include "quorum/acceptor.hpp"
 
@@ -13,15 +14,7 @@ namespace starling::quorum {
 struct Ceiling {
     std::uint64_t round = 0;
 
-    void encode(Writer& out) const {
-        out.list(1);
-        out.uint(round);
-    }
-
-    static bool decode(Reader& in, Ceiling& ceiling) {
-        ceiling.round = in.uint();
-        return in.ok();
-    }
+    STARLING_FIELDS(round)
 };
 
 struct FreedFloor {
@@ -44,17 +37,7 @@ struct Memory {
     JournalId id;
     std::uint64_t round = 0;  // up to there it knows nothing of results that left their windows
 
-    void encode(Writer& out) const {
-        out.list(2);
-        out.id(id);
-        out.uint(round);
-    }
-
-    static bool decode(Reader& in, Memory& memory) {
-        memory.id = in.id<JournalId>();
-        memory.round = in.uint(limits::round_max);
-        return in.ok();
-    }
+    STARLING_BOUNDED_FIELDS(id, up_to(round, limits::round_max))
 };
 
 }  // namespace starling::quorum

@@ -20,18 +20,6 @@ std::string record_key_of(const std::string& name, const OpId& id) {
 
 }  // namespace
 
-void KeptResult::encode(Writer& out) const {
-    out.list(2);
-    out.bytes(view_of(name));
-    entry.encode(out);
-}
-
-bool KeptResult::decode(Reader& in, KeptResult& kept) {
-    kept.name = text_of(in.bytes(register_name_bytes));
-    Reader entry = in.list();
-    return Entry::decode(entry, kept.entry);
-}
-
 bool KeptResults::load(ByteView value, BootTime now) {
     Decoder decoder;
     const auto kept = decoded<KeptResult>(decoder, value);

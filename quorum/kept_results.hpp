@@ -13,8 +13,10 @@
 // Not thread safe.
 #pragma once
 
+#include "base/bounded_fields.hpp"
 #include "base/effects.hpp"
 #include "base/moment.hpp"
+#include "quorum/messages.hpp"
 #include "quorum/state.hpp"
 
 #include <algorithm>
@@ -36,8 +38,7 @@ struct KeptResult {
     std::string name;  // of its register
     Entry entry;
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, KeptResult& kept);
+    STARLING_BOUNDED_FIELDS(bytes_up_to(name, register_name_bytes), entry)
 };
 
 class KeptResults {

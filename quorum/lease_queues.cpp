@@ -7,47 +7,6 @@
 #include <utility>
 
 namespace starling::quorum {
-namespace {
-
-constexpr std::uint64_t place_max = 1ULL << 62U;
-
-}  // namespace
-
-void LeaseWanted::encode(Writer& out) const {
-    out.list(2);
-    out.bytes(view_of(name));
-    out.uint(place);
-}
-
-bool LeaseWanted::decode(Reader& in, LeaseWanted& message) {
-    message.name = text_of(in.bytes(limits::key_bytes));
-    message.place = in.uint(place_max);
-    return in.ok();
-}
-
-void LeaseQueue::encode(Writer& out) const {
-    out.list(7);
-    out.bytes(view_of(name));
-    out.uint(place);
-    out.boolean(is_first);
-    out.uint(last);
-    out.duration(left);
-    out.id(session);
-    out.uint(round);
-}
-
-bool LeaseQueue::decode(Reader& in, LeaseQueue& message) {
-    message.name = text_of(in.bytes(limits::key_bytes));
-    message.place = in.uint(place_max);
-    message.is_first = in.boolean();
-    message.last = in.uint(place_max);
-    message.left = in.duration();
-    message.session = in.id<SessionId>();
-    message.round = in.uint(limits::round_max);
-    if (message.left > taken_after(limits::lease_term_max)) in.fail();
-    return in.ok();
-}
-
 LeaseQueues::Queue* LeaseQueues::current(std::string_view name, BootTime now) {
     const auto found = queues_.find(name);
     if (found == queues_.end()) return nullptr;

@@ -11,6 +11,7 @@
 // Not thread safe.
 #pragma once
 
+#include "base/bounded_fields.hpp"
 #include "base/effects.hpp"
 #include "quorum/lease.hpp"
 #include "quorum/registers.hpp"
@@ -23,14 +24,14 @@
 namespace starling::quorum {
 
 inline constexpr Duration place_kept = std::chrono::seconds{3};
+inline constexpr std::uint64_t place_max = 1ULL << 62U;
 
 struct LeaseWanted {
     static constexpr Kind kind = Kind::lease_wanted;
     std::string name;         // as the program gave it
     std::uint64_t place = 0;  // the lowest comes first; 0: the sender waits no more
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, LeaseWanted& message);
+    STARLING_BOUNDED_FIELDS(bytes_up_to(name, limits::key_bytes), up_to(place, place_max))
 };
 
 struct LeaseQueue {
@@ -43,8 +44,10 @@ struct LeaseQueue {
     SessionId session{};      // the holder, if it is at the receiver
     std::uint64_t round = 0;  // promised for the lease's register
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, LeaseQueue& message);
+    STARLING_BOUNDED_FIELDS(bytes_up_to(name, limits::key_bytes), up_to(place, place_max), is_first,
+                            up_to(last, place_max),
+                            up_to(left, taken_after(limits::lease_term_max)), session,
+                            up_to(round, limits::round_max))
 };
 
 class LeaseQueues {

@@ -1,19 +1,8 @@
 #include "quorum/seat_messages.hpp"
 
 #include "base/limits.hpp"
-#include "quorum/messages.hpp"
 
 namespace starling::quorum {
-
-void ElectorateNews::encode(Writer& out) const {
-    out.list(1);
-    electorate.encode(out);
-}
-
-bool ElectorateNews::decode(Reader& in, ElectorateNews& message) {
-    Reader electorate = in.list();
-    return Electorate::decode(electorate, message.electorate);
-}
 
 void Handover::encode(Writer& out) const {
     const bool has_flags = keeps_tasks || may_shrink;
@@ -62,45 +51,6 @@ bool Seats::decode(Reader& in, Seats& message) {
     }
     Reader handover = in.list();
     return Handover::decode(handover, message.handover.emplace());
-}
-
-void Compare::encode(Writer& out) const {
-    out.list(7);
-    out.ordinal(boot);
-    out.uint(sequence);
-    out.uint(epoch);
-    out.uint(ceiling);
-    out.uint(dropped);
-    out.list(names.size());
-    for (const Name& each : names) {
-        out.list(2);
-        out.bytes(view_of(each.name));
-        each.accepted.encode(out);
-    }
-    out.list(results.size());
-    for (const KeptResult& each : results) each.encode(out);
-}
-
-bool Compare::decode(Reader& in, Compare& message) {
-    message.boot = in.ordinal<Boot>();
-    message.sequence = in.uint();
-    message.epoch = in.uint(limits::round_max);
-    message.ceiling = in.uint(limits::round_max);
-    message.dropped = in.uint(limits::round_max);
-    Reader names = in.list(limits::list_entries);
-    while (names.remaining() > 0) {
-        Reader name = names.list();
-        Name& each = message.names.emplace_back();
-        each.name = text_of(name.bytes(register_name_bytes));
-        Reader ballot = name.list();
-        Ballot::decode(ballot, each.accepted);
-    }
-    Reader results = in.list(limits::list_entries);
-    while (results.remaining() > 0) {
-        Reader result = results.list();
-        KeptResult::decode(result, message.results.emplace_back());
-    }
-    return in.ok();
 }
 
 void Compared::encode(Writer& out) const {

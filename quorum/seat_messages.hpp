@@ -7,12 +7,14 @@
 // Values: thread safe to read.
 #pragma once
 
+#include "base/bounded_fields.hpp"
 #include "base/codec.hpp"
 #include "base/ids.hpp"
 #include "base/kinds.hpp"
 #include "quorum/ballot.hpp"
 #include "quorum/electorate.hpp"
 #include "quorum/kept_results.hpp"
+#include "quorum/messages.hpp"
 #include "quorum/state.hpp"
 
 #include <cstdint>
@@ -26,8 +28,7 @@ struct ElectorateNews {
     static constexpr Kind kind = Kind::electorate;
     Electorate electorate;  // the latest that the sender knows
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, ElectorateNews& message);
+    STARLING_BOUNDED_FIELDS(electorate)
 };
 
 // A voter's report to a node that changes the electorate, or that takes a seat.
@@ -61,6 +62,8 @@ struct Compare {
     struct Name {
         std::string name;
         Ballot accepted;
+
+        STARLING_BOUNDED_FIELDS(bytes_up_to(name, register_name_bytes), accepted)
     };
 
     Boot boot;
@@ -71,8 +74,10 @@ struct Compare {
     std::vector<Name> names{};          // at most limits::list_entries
     std::vector<KeptResult> results{};  // for the receiver to store; as many at most
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Compare& message);
+    STARLING_BOUNDED_FIELDS(boot, sequence, up_to(epoch, limits::round_max),
+                            up_to(ceiling, limits::round_max), up_to(dropped, limits::round_max),
+                            up_to(names, limits::list_entries),
+                            up_to(results, limits::list_entries))
 };
 
 struct Compared {

@@ -16,20 +16,6 @@ constexpr std::size_t copy_doublings_max = 3;
 
 }  // namespace
 
-void Copying::Memory::encode(Writer& out) const {
-    out.list(3);
-    out.id(id);
-    out.boolean(is_complete);
-    out.uint(copied_in);
-}
-
-bool Copying::Memory::decode(Reader& in, Memory& memory) {
-    memory.id = in.id<JournalId>();
-    memory.is_complete = in.boolean();
-    memory.copied_in = in.uint();
-    return in.ok();
-}
-
 Copying::Copying(Members& members, const Timing& timing, Custodian& custodian,
                  const LongResults& long_results, std::uint64_t seed)
     : members_(members),

@@ -20,6 +20,7 @@
 #include "auction/task/members.hpp"
 #include "auction/task/timing.hpp"
 #include "base/effects.hpp"
+#include "base/fields.hpp"
 #include "base/records.hpp"
 #include "base/timers.hpp"
 
@@ -75,8 +76,7 @@ private:
         bool is_complete = false;
         std::uint64_t copied_in = 0;
 
-        void encode(Writer& out) const;
-        static bool decode(Reader& in, Memory& memory);
+        STARLING_FIELDS(id, is_complete, copied_in)
     };
 
     // The copy from one voter.

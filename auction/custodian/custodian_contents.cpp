@@ -34,20 +34,6 @@ void let_go(Custody& entry) {
 
 }  // namespace
 
-void Contents::encode(Writer& out) const {
-    out.list(3);
-    out.uint(hash);
-    out.uint(bytes);
-    out.boolean(is_result);
-}
-
-bool Contents::decode(Reader& in, Contents& contents) {
-    contents.hash = in.uint();
-    contents.bytes = in.uint(limits::long_result_bytes);
-    contents.is_result = in.boolean();
-    return in.ok();
-}
-
 void Custodian::put_away(Custody& entry, Effects& out) {
     const Bytes& contents = contents_of(entry);
     const bool is_short = contents.size() <= limits::contents_in_memory &&

@@ -7,6 +7,7 @@
 #include "auction/steps/step_log.hpp"
 #include "auction/task/members.hpp"
 #include "auction/task/task.hpp"
+#include "base/bounded_fields.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -21,8 +22,7 @@ struct Contents {
 
     friend bool operator==(const Contents&, const Contents&) = default;
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Contents& contents);
+    STARLING_BOUNDED_FIELDS(hash, up_to(bytes, limits::long_result_bytes), is_result)
 };
 
 // Everything a custodian knows of a task.

@@ -38,22 +38,6 @@ bool RecordTask::decode(Reader& in, RecordTask& message) {
     return in.ok();
 }
 
-void Grant::encode(Writer& out) const {
-    out.list(4);
-    out.id(task);
-    home.encode(out);
-    epoch.encode(out);
-    put_list(out, attempts);
-}
-
-bool Grant::decode(Reader& in, Grant& message) {
-    message.task = in.id<TaskId>();
-    take(in, message.home);
-    take(in, message.epoch);
-    take_list(in, message.attempts, limits::attempts_kept);
-    return in.ok();
-}
-
 void GrantAnswer::encode(Writer& out) const {
     const bool more = electorate != 0 || head != nullptr;
     out.list(8U + (more ? 1U : 0U) + (head != nullptr ? 1U : 0U));
@@ -124,36 +108,6 @@ bool StoredResult::decode(Reader& in, StoredResult& message) {
     return in.ok();
 }
 
-void PieceWanted::encode(Writer& out) const {
-    out.list(3);
-    out.id(task);
-    out.uint(result);
-    out.uint(number);
-}
-
-bool PieceWanted::decode(Reader& in, PieceWanted& message) {
-    message.task = in.id<TaskId>();
-    message.result = in.uint();
-    message.number = in.uint(limits::result_pieces - 1);
-    return in.ok();
-}
-
-void Piece::encode(Writer& out) const {
-    out.list(4);
-    out.id(task);
-    out.uint(result);
-    out.uint(number);
-    out.bytes(content);
-}
-
-bool Piece::decode(Reader& in, Piece& message) {
-    message.task = in.id<TaskId>();
-    message.result = in.uint();
-    message.number = in.uint(limits::result_pieces - 1);
-    message.content = take_bytes(in, limits::result_piece_bytes);
-    return in.ok();
-}
-
 void Cfp::encode(Writer& out) const {
     out.list(priority ? 7 : 6);
     out.id(task);
@@ -208,22 +162,6 @@ bool Propose::decode(Reader& in, Propose& message) {
     return in.ok();
 }
 
-void Refuse::encode(Writer& out) const {
-    out.list(4);
-    out.id(task);
-    epoch.encode(out);
-    put_enum(out, reason);
-    free.encode(out);
-}
-
-bool Refuse::decode(Reader& in, Refuse& message) {
-    message.task = in.id<TaskId>();
-    take(in, message.epoch);
-    message.reason = take_enum<RefuseReason>(in, 6);
-    take(in, message.free);
-    return in.ok();
-}
-
 void AcceptProposal::encode(Writer& out) const {
     const bool is_suspect = alone_for > Duration{0};
     const bool has_head = head != nullptr || is_suspect;
@@ -257,18 +195,6 @@ bool AcceptProposal::decode(Reader& in, AcceptProposal& message) {
     if (in.remaining() > 0) take_optional(in, message.chosen);
     if (in.remaining() > 0) message.head = take_head(in);
     if (in.remaining() > 0) message.alone_for = take_duration(in);
-    return in.ok();
-}
-
-void RejectProposal::encode(Writer& out) const {
-    out.list(2);
-    out.id(task);
-    epoch.encode(out);
-}
-
-bool RejectProposal::decode(Reader& in, RejectProposal& message) {
-    message.task = in.id<TaskId>();
-    take(in, message.epoch);
     return in.ok();
 }
 
@@ -344,20 +270,6 @@ bool Informed::decode(Reader& in, Informed& message) {
     return in.ok();
 }
 
-void Cancel::encode(Writer& out) const {
-    out.list(3);
-    out.id(task);
-    epoch.encode(out);
-    put_enum(out, purpose);
-}
-
-bool Cancel::decode(Reader& in, Cancel& message) {
-    message.task = in.id<TaskId>();
-    take(in, message.epoch);
-    message.purpose = take_enum<CancelPurpose>(in, 2);
-    return in.ok();
-}
-
 void Renew::encode(Writer& out) const {
     const bool more = is_stuck || !waits.empty() || is_plain;
     out.list((more ? 6U : 4U) + (is_plain ? 1U : 0U));
@@ -382,44 +294,6 @@ bool Renew::decode(Reader& in, Renew& message) {
     take_list(in, waits, limits::waits_shown);
     add_shown(message.waits, waits);
     if (in.remaining() > 0) message.is_plain = in.boolean();
-    return in.ok();
-}
-
-void Renewed::encode(Writer& out) const {
-    out.list(3);
-    out.id(task);
-    epoch.encode(out);
-    put_enum(out, verdict);
-}
-
-bool Renewed::decode(Reader& in, Renewed& message) {
-    message.task = in.id<TaskId>();
-    take(in, message.epoch);
-    message.verdict = take_enum<RenewVerdict>(in, 4);
-    return in.ok();
-}
-
-void Duty::encode(Writer& out) const {
-    out.list(3);
-    out.id(task);
-    epoch.encode(out);
-    put_enum(out, note);
-}
-
-bool Duty::decode(Reader& in, Duty& duty) {
-    duty.task = in.id<TaskId>();
-    take(in, duty.epoch);
-    duty.note = take_enum<DutyNote>(in, 7);
-    return in.ok();
-}
-
-void Progress::encode(Writer& out) const {
-    out.list(1);
-    put_list(out, duties);
-}
-
-bool Progress::decode(Reader& in, Progress& message) {
-    take_list(in, message.duties, limits::list_entries);
     return in.ok();
 }
 

@@ -15,6 +15,7 @@
 
 #include "auction/task/task.hpp"
 #include "auction/task/view.hpp"
+#include "base/bounded_fields.hpp"
 #include "base/kinds.hpp"
 
 #include <cstdint>
@@ -49,8 +50,7 @@ struct Grant {
     Epoch epoch;
     Attempts attempts;
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Grant& message);
+    STARLING_BOUNDED_FIELDS(task, home, epoch, up_to(attempts, limits::attempts_kept))
 };
 
 enum class GrantVerdict : std::uint8_t {
@@ -133,8 +133,7 @@ struct PieceWanted {
     std::uint64_t result = 0;  // ContentsKey::hash of its list
     std::uint64_t number = 0;  // from 0
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, PieceWanted& message);
+    STARLING_BOUNDED_FIELDS(task, result, up_to(number, limits::result_pieces - 1))
 };
 
 struct Piece {
@@ -145,8 +144,8 @@ struct Piece {
     std::uint64_t number = 0;
     Bytes content;  // empty: it is not here
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Piece& message);
+    STARLING_BOUNDED_FIELDS(task, result, up_to(number, limits::result_pieces - 1),
+                            up_to(content, limits::result_piece_bytes))
 };
 
 // Runner to participant: who can do this, at what cost?
@@ -211,8 +210,7 @@ struct Refuse {
     RefuseReason reason{};
     FreeWorkers free;
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Refuse& message);
+    STARLING_BOUNDED_FIELDS(task, epoch, up_to(reason, RefuseReason::known), free)
 };
 
 struct AcceptProposal {
@@ -239,8 +237,7 @@ struct RejectProposal {
     TaskId task;
     Epoch epoch;
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, RejectProposal& message);
+    STARLING_BOUNDED_FIELDS(task, epoch)
 };
 
 struct Agree {
@@ -334,8 +331,7 @@ struct Cancel {
     Epoch epoch;
     CancelPurpose purpose{};
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Cancel& message);
+    STARLING_BOUNDED_FIELDS(task, epoch, up_to(purpose, CancelPurpose::withdraw))
 };
 
 // Winner to runner, every third of the lease: it is still being worked on.
@@ -369,8 +365,7 @@ struct Renewed {
     Epoch epoch;
     RenewVerdict verdict{};
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Renewed& message);
+    STARLING_BOUNDED_FIELDS(task, epoch, up_to(verdict, RenewVerdict::over))
 };
 
 enum class DutyNote : std::uint8_t {
@@ -388,8 +383,7 @@ struct Duty {
     Epoch epoch;
     DutyNote note{};
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Duty& duty);
+    STARLING_BOUNDED_FIELDS(task, epoch, up_to(note, DutyNote::roused))
 };
 
 struct Progress {
@@ -397,8 +391,7 @@ struct Progress {
 
     std::vector<Duty> duties;
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Progress& message);
+    STARLING_BOUNDED_FIELDS(up_to(duties, limits::list_entries))
 };
 
 // What does your ledger say: about one task, or page by page.

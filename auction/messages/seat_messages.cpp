@@ -12,20 +12,6 @@ Tombstone Tombstone::of(const Record& record) {
     return {record.id, offer, record.home.life};
 }
 
-void Tombstone::encode(Writer& out) const {
-    out.list(3);
-    out.id(task);
-    out.uint(offer);
-    out.uint(life);
-}
-
-bool Tombstone::decode(Reader& in, Tombstone& tombstone) {
-    tombstone.task = in.id<TaskId>();
-    tombstone.offer = in.uint();
-    tombstone.life = static_cast<std::uint32_t>(in.uint(Epoch::last_life));
-    return in.ok();
-}
-
 void TaskCopy::encode(Writer& out) const {
     const std::uint32_t without_age = head == nullptr ? 7 : 8;
     out.list(age_ms ? 9 : without_age);
@@ -62,34 +48,6 @@ bool TaskCopy::decode(Reader& in, TaskCopy& copy) {
     return in.ok();
 }
 
-void TasksWanted::encode(Writer& out) const {
-    out.list(4);
-    out.uint(request);
-    out.uint(electorate);
-    out.id(task);
-    out.boolean(is_page);
-}
-
-bool TasksWanted::decode(Reader& in, TasksWanted& message) {
-    message.request = in.uint();
-    message.electorate = in.uint();
-    message.task = in.id<TaskId>();
-    message.is_page = in.boolean();
-    return in.ok();
-}
-
-void TasksGiven::Large::encode(Writer& out) const {
-    out.list(2);
-    out.id(task);
-    out.uint(life);
-}
-
-bool TasksGiven::Large::decode(Reader& in, Large& large) {
-    large.task = in.id<TaskId>();
-    large.life = static_cast<std::uint32_t>(in.uint(Epoch::last_life));
-    return in.ok();
-}
-
 void TasksGiven::encode(Writer& out) const {
     out.list(through ? 5 : 4);
     wanted.encode(out);
@@ -106,32 +64,6 @@ bool TasksGiven::decode(Reader& in, TasksGiven& message) {
     take_list(in, message.ended, tasks_per_page);
     if (in.remaining() > 0) message.through = in.id<TaskId>();
     if (message.through && *message.through <= message.wanted.task) in.fail();
-    return in.ok();
-}
-
-void TasksEnded::encode(Writer& out) const {
-    out.list(3);
-    out.uint(request);
-    out.uint(electorate);
-    put_list(out, ended);
-}
-
-bool TasksEnded::decode(Reader& in, TasksEnded& message) {
-    message.request = in.uint();
-    message.electorate = in.uint();
-    take_list(in, message.ended, tasks_per_page);
-    return in.ok();
-}
-
-void EndsConfirmed::encode(Writer& out) const {
-    out.list(2);
-    out.uint(request);
-    out.uint(electorate);
-}
-
-bool EndsConfirmed::decode(Reader& in, EndsConfirmed& message) {
-    message.request = in.uint();
-    message.electorate = in.uint();
     return in.ok();
 }
 

@@ -8,6 +8,7 @@
 
 #include "auction/steps/step_log.hpp"
 #include "auction/task/task.hpp"
+#include "base/bounded_fields.hpp"
 #include "base/kinds.hpp"
 
 #include <compare>
@@ -33,8 +34,7 @@ struct Tombstone {
         return task == other.task && offer == other.offer && life >= other.life;
     }
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Tombstone& tombstone);
+    STARLING_BOUNDED_FIELDS(task, offer, up_to(life, Epoch::last_life))
 };
 
 inline constexpr std::uint64_t task_age_max_ms = 1ULL << 36U;  // two years, so no time overflows
@@ -63,8 +63,7 @@ struct TasksWanted {
     TaskId task;
     bool is_page = false;  // the tasks after `task`, instead of that task
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, TasksWanted& message);
+    STARLING_FIELDS(request, electorate, task, is_page)
 };
 
 struct TasksGiven {
@@ -75,8 +74,7 @@ struct TasksGiven {
         TaskId task;
         std::uint32_t life = 0;
 
-        void encode(Writer& out) const;
-        static bool decode(Reader& in, Large& large);
+        STARLING_BOUNDED_FIELDS(task, up_to(life, Epoch::last_life))
     };
 
     TasksWanted wanted;
@@ -96,8 +94,7 @@ struct TasksEnded {
     std::uint64_t electorate = 0;
     std::vector<Tombstone> ended{};  // at most tasks_per_page
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, TasksEnded& message);
+    STARLING_BOUNDED_FIELDS(request, electorate, up_to(ended, tasks_per_page))
 };
 
 struct EndsConfirmed {
@@ -106,8 +103,7 @@ struct EndsConfirmed {
     std::uint64_t request = 0;
     std::uint64_t electorate = 0;
 
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, EndsConfirmed& message);
+    STARLING_FIELDS(request, electorate)
 };
 
 }  // namespace starling::auction

@@ -3,6 +3,7 @@
 // Values: thread safe to read.
 #pragma once
 
+#include "base/bounded_fields.hpp"
 #include "base/bytes.hpp"
 #include "base/codec.hpp"
 #include "base/ids.hpp"
@@ -27,16 +28,7 @@ struct Reject {
 
     RejectReason reason{};
 
-    void encode(Writer& out) const {
-        out.list(1);
-        out.uint(static_cast<std::uint64_t>(reason));
-    }
-
-    static bool decode(Reader& in, Reject& out) {
-        out.reason =
-            static_cast<RejectReason>(in.uint(static_cast<std::uint64_t>(RejectReason::refused)));
-        return in.ok();
-    }
+    STARLING_BOUNDED_FIELDS(up_to(reason, RejectReason::refused))
 };
 
 // The sender's link is slow, and more bulk data is waiting for it (lanes.hpp). The receiver should
@@ -62,31 +54,11 @@ struct Mark {
     [[nodiscard]] Bytes signed_bytes() const {
         Bytes bytes;
         Writer out(bytes);
-        out.list(3);
-        write_terms(out);
+        write_fields(out, journal, boot, number);
         return bytes;
     }
 
-    void encode(Writer& out) const {
-        out.list(4);
-        write_terms(out);
-        out.id(signature);
-    }
-
-    static bool decode(Reader& in, Mark& out) {
-        out.journal = in.id<JournalId>();
-        out.boot = in.ordinal<Boot>();
-        out.number = in.uint();
-        out.signature = in.id<Signature>();
-        return in.ok();
-    }
-
-private:
-    void write_terms(Writer& out) const {
-        out.id(journal);
-        out.ordinal(boot);
-        out.uint(number);
-    }
+    STARLING_FIELDS(journal, boot, number, signature)
 };
 
 // The highest mark that the sender knows of the receiver, if any.  Follows HELLO.

@@ -1,6 +1,8 @@
 // Structs that gain later fields keep their bytes, and read those of their earlier versions.
 #include "base/fields.hpp"
 
+#include "base/bounded_fields.hpp"
+
 #include <catch2/catch.hpp>
 
 namespace starling::fields_test {
@@ -77,6 +79,35 @@ TEST_CASE("a message without fields can gain a later field", "[fields]") {
     Decoder decoder;
     CHECK(to_hex(encoded(OnceEmpty{})) == "90");
     CHECK(decoded<OnceEmpty>(decoder, encoded(OnceEmpty{true})).value().flag);
+}
+
+enum class Colour : std::uint8_t { red, green, blue };
+
+struct Bounded {
+    std::uint32_t number = 0;
+    Colour colour{};
+    std::string text{};
+    std::string name{};
+    Bytes content{};
+    std::vector<Released> items{};
+    Duration left{};
+
+    STARLING_BOUNDED_FIELDS(up_to(number, 9U), up_to(colour, Colour::green), up_to(text, 1U),
+                            bytes_up_to(name, 1), up_to(content, 1U), up_to(items, 1U),
+                            up_to(left, Duration{5}))
+};
+
+TEST_CASE("a bounded field decodes at its bound, and not beyond it", "[fields]") {
+    Decoder decoder;
+    const Bytes bytes = encoded(Bounded{9, Colour::green, "a", "b", {1}, {{"c"}}, Duration{5}});
+    CHECK(to_hex(bytes) == "970901a161c40162c401019191a16305");
+    CHECK(encoded(decoded<Bounded>(decoder, bytes).value()) == bytes);
+    for (const Bounded& over :
+         {Bounded{.number = 10}, Bounded{.colour = Colour::blue}, Bounded{.text = "aa"},
+          Bounded{.name = "bb"}, Bounded{.content = Bytes(2)},
+          Bounded{.items = std::vector<Released>(2)}, Bounded{.left = Duration{6}}}) {
+        CHECK_FALSE(decoded<Bounded>(decoder, encoded(over)));
+    }
 }
 
 }  // namespace starling::fields_test
