@@ -79,6 +79,7 @@ if(STARLING_BUILD_PROGRAMS OR STARLING_BUILD_TESTS)
     target_compile_options(starling_cli PRIVATE -O0)
   endif()
 endif()
+add_subdirectory(features)           # adds to the components above
 
 if(STARLING_UNITY AND STARLING_UNITY_SOURCES EQUAL 0)
   include(cmake/starling_units.cmake)

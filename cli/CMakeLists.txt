@@ -6,9 +6,6 @@ target_sources(starling_cli PRIVATE
   api_port.cpp
   arguments.cpp
   bid_texts.cpp
-  causes/collector.cpp
-  causes/commands.cpp
-  causes/texts.cpp
   causes/traces.cpp
   client/asking.cpp
   client/bid_options.cpp
@@ -25,16 +22,12 @@ target_sources(starling_cli PRIVATE
   commands/admission.cpp
   commands/agreement.cpp
   commands/agreement_watches.cpp
-  commands/asks.cpp
   commands/backup.cpp
-  commands/claims.cpp
   commands/cluster.cpp
-  commands/conflicts.cpp
   commands/contracts.cpp
   commands/doctor.cpp
   commands/endpoints.cpp
   commands/events.cpp
-  commands/features.cpp
   commands/dead_events.cpp
   commands/groups.cpp
   commands/identify.cpp
@@ -42,9 +35,7 @@ target_sources(starling_cli PRIVATE
   commands/join.cpp
   commands/leases.cpp
   commands/limits.cpp
-  commands/listings.cpp
   commands/mail.cpp
-  commands/marks.cpp
   commands/members.cpp
   commands/removal.cpp
   commands/upgrade.cpp
@@ -52,16 +43,12 @@ target_sources(starling_cli PRIVATE
   commands/new_agent.cpp
   commands/offers.cpp
   commands/openapi.cpp
-  commands/overview.cpp
   commands/pauses.cpp
   commands/sql.cpp
   commands/policy.cpp
   commands/remove_all.cpp
-  commands/schedules.cpp
-  commands/search.cpp
   commands/start.cpp
   commands/state.cpp
-  commands/task_output.cpp
   commands/tasks.cpp
   commands/wake.cpp
   commands/tokens.cpp
@@ -103,9 +90,7 @@ target_sources(starling_cli PRIVATE
   exec/programs.cpp
   exec/results.cpp
   exec/run.cpp
-  exec/run_consults.cpp
   exec/run_events.cpp
-  exec/run_feature.cpp
   exec/runner.cpp
   exec/worker.cpp
   guesses.cpp
@@ -114,10 +99,6 @@ target_sources(starling_cli PRIVATE
   help/conventions.cpp
   help/man.cpp
   help/screens.cpp
-  inbox/commands.cpp
-  inbox/keyboard.cpp
-  inbox/question_texts.cpp
-  inbox/review.cpp
   init_process.cpp
   load/bench.cpp
   load/bench_client.cpp

@@ -4,7 +4,8 @@
 # units make a cold build slow. Large units need much memory, and make the edit of a header slow. A
 # unit needs at most 2 GiB, and bench/cold_build measures each one.
 #
-# Units follow folders and not counts of files, so that a new file changes only one of them.
+# Units follow folders and the parts of features, and not counts of files, so that a new file
+# changes only one of them.
 
 set(STARLING_LOOSE "" CACHE STRING
   "Sources or folders to leave out of their units, so that an edit compiles only the edited file")
@@ -40,8 +41,8 @@ function(starling_unit_level level)
 endfunction()
 
 # starling_unit(component name level prefix...): compiles as one unit those remaining sources of the
-# component whose path from its folder starts with a prefix, which is a regular expression. A source
-# that no unit takes is compiled alone.
+# component whose path from its folder starts with a prefix, which is a regular expression. The path
+# of a feature's source starts with features/. A source that no unit takes is compiled alone.
 #
 # Name the better optimized units first: the linker keeps the first copy of an inline function.
 function(starling_unit component name level)
@@ -57,7 +58,8 @@ function(starling_unit component name level)
   set(loose "")
   foreach(source IN LISTS sources)
     cmake_path(RELATIVE_PATH source BASE_DIRECTORY ${PROJECT_SOURCE_DIR} OUTPUT_VARIABLE path)
-    if(NOT path MATCHES "^${folder}/(${prefixes})" OR NOT path MATCHES "\\.cpp$"
+    string(REGEX REPLACE "^features/(.*)" "${folder}/features/\\1" place ${path})
+    if(NOT place MATCHES "^${folder}/(${prefixes})" OR NOT path MATCHES "\\.cpp$"
         OR source IN_LIST taken)
       continue()
     endif()
@@ -122,28 +124,31 @@ starling_unit(node routes WARM routes/)
 starling_unit(node state WARM services/state/)
 starling_unit(node groups WARM services/groups/)
 starling_unit(node tasks WARM "services/(tasks|gates)/")
-starling_unit(node steps WARM "services/(steps|owned|output|events)/")
-starling_unit(node agreement WARM "services/(agreement|limits|causes|voters)/")
-starling_unit(node client COOL client/ policy/)
-starling_unit(node decisions COOL "services/(asking|consults|features|ladder|questions|votes)/")
-starling_unit(node members COOL "services/(members|overview|recovery)/" founding/)
+starling_unit(node steps WARM "services/(steps|owned|events)/" features/output/service)
+starling_unit(node agreement WARM "services/(agreement|limits|voters)/" features/causes/service)
+starling_unit(node client COOL client/ policy/ "features/[^/]+/client")
+starling_unit(node decisions COOL services/votes/
+  "features/(asking|consults|derived|ladder|questions)/")
+starling_unit(node members COOL "services/(members|recovery)/" founding/ features/overview/)
 starling_unit(node rest COOL .)
 
 starling_unit(runtime driver WARM api/ backend/ driver/ json/ os/ transport/)
 starling_unit(runtime rest COLD .)
 
 starling_unit(sim world WARM world/ network/ disk/ checks/)
-starling_unit(sim reports COLD plan/ report/ shrink/ "clients/(bank|gate|large|output|schedule)")
+starling_unit(sim reports COLD plan/ report/ shrink/ "clients/(bank|gate|large)"
+  "features/(output|schedules)/")
 starling_unit(sim rest COLD .)
 starling_unit(agents stage WARM stage)  # it has another class of the name World
 starling_unit(agents rest WARM .)
 
 starling_unit(server http WARM http/ common/ sql/ documents/
   routes/requests/ "routes/.*(cloud_events|key_record_json|portable_cursor)"
-  "routes/(.*/)?routes(\\.|_(state|events|groups|tasks|steps|output))")
+  "routes/(.*/)?routes(\\.|_(state|events|groups|tasks|steps))" features/output/routes)
 starling_unit(server rest COLD .)
 
-starling_unit(cli commands COLD commands/ causes/ inbox/ task_steps/ transfer/ help/ "[^/]+$")
+starling_unit(cli commands COLD commands/ causes/ task_steps/ transfer/ help/ "[^/]+$"
+  "features/[^/]+/commands")
 starling_unit(cli sim_serve COLD sim_serve/)
 starling_unit(cli rest COLD .)
 

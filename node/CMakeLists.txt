@@ -10,33 +10,21 @@ target_sources(starling_node PRIVATE
   calls/tokens.cpp
   client/agent_ctx.cpp
   client/agreement_calls.cpp
-  client/ask_calls.cpp
   client/cassette_bytes.cpp
-  client/cause_calls.cpp
-  client/conflict_calls.cpp
-  client/consult_calls.cpp
   client/contract_calls.cpp
   client/diagnosis_calls.cpp
   client/event_calls.cpp
-  client/feature_calls.cpp
   client/group_calls.cpp
   client/limit_calls.cpp
-  client/listing_calls.cpp
   client/mail_calls.cpp
-  client/mark_calls.cpp
   client/member_calls.cpp
-  client/output_calls.cpp
-  client/overview_calls.cpp
   client/pause_calls.cpp
   client/removal_calls.cpp
   client/lock_calls.cpp
   client/public_types.cpp
-  client/question_calls.cpp
   client/questions.cpp
   client/recovery_calls.cpp
-  client/schedule_calls.cpp
   client/scheduler.cpp
-  client/search_calls.cpp
   client/state_calls.cpp
   client/step_calls.cpp
   client/step_retries.cpp
@@ -127,39 +115,16 @@ target_sources(starling_node PRIVATE
   services/agreement/agreement_service.cpp
   services/agreement/lease_holds.cpp
   services/agreement/watches.cpp
-  services/asking/answer_cache.cpp
-  services/asking/ask_reasons.cpp
-  services/asking/ask_service.cpp
-  services/asking/merging.cpp
   services/builds/acceptance_rules.cpp
   services/builds/build_service.cpp
   services/builds/build_survey.cpp
   services/builds/held_calls.cpp
-  services/causes/audit.cpp
-  services/causes/cause_service.cpp
-  services/causes/gathered_steps.cpp
-  services/causes/map_inquiry.cpp
-  services/causes/step_search.cpp
-  services/causes/step_store.cpp
-  services/causes/why_inquiry.cpp
-  services/claims/claim_service.cpp
-  services/claims/claims.cpp
-  services/consults/consult_service.cpp
-  services/consults/handler_finder.cpp
-  services/consults/handler_service.cpp
   services/events/event_exchange.cpp
   services/events/event_identity.cpp
   services/events/event_service.cpp
   services/events/event_times.cpp
   services/events/event_values.cpp
   services/events/newest_events.cpp
-  services/features/feature_ages.cpp
-  services/features/feature_jobs.cpp
-  services/features/feature_records.cpp
-  services/features/feature_requests.cpp
-  services/features/feature_servers.cpp
-  services/features/feature_service.cpp
-  services/features/feature_store.cpp
   services/gates/gate_service.cpp
   services/gates/gatekeeper.cpp
   services/gates/held_tasks.cpp
@@ -209,12 +174,6 @@ target_sources(starling_node PRIVATE
   services/groups/retention/event_sweeper.cpp
   services/groups/retention/kept_volumes.cpp
   services/groups/seen_by_service.cpp
-  services/ladder/conflict_counts.cpp
-  services/ladder/escalation.cpp
-  services/ladder/ladder_calls.cpp
-  services/ladder/ladder_service.cpp
-  services/ladder/ladder_steps.cpp
-  services/ladder/rung_runner.cpp
   services/limits/bequests.cpp
   services/limits/bookings.cpp
   services/limits/id_exchange.cpp
@@ -227,12 +186,6 @@ target_sources(starling_node PRIVATE
   services/limits/local_share.cpp
   services/limits/share_draws.cpp
   services/limits/share_keeper.cpp
-  services/listings/cost_service.cpp
-  services/listings/find_service.cpp
-  services/listings/task_search.cpp
-  services/scan/scan_service.cpp
-  services/scan/strict_past.cpp
-  services/marks/mark_service.cpp
   services/members/address_service.cpp
   services/members/agent_service.cpp
   services/members/departure_service.cpp
@@ -249,23 +202,6 @@ target_sources(starling_node PRIVATE
   services/members/upgrade_service.cpp
   services/members/value_audit.cpp
   services/members/value_handover.cpp
-  services/output/emit_service.cpp
-  services/output/output.cpp
-  services/output/output_copy.cpp
-  services/output/output_service.cpp
-  services/output/output_trees.cpp
-  services/output/rejected_output.cpp
-  services/output/run_output.cpp
-  services/output/task_outline.cpp
-  services/output/tree_cursor.cpp
-  services/output/tree_reading.cpp
-  services/overview/activity_service.cpp
-  services/overview/attention.cpp
-  services/overview/event_lag.cpp
-  services/overview/feed_service.cpp
-  services/overview/overview_service.cpp
-  services/overview/stranded_shares.cpp
-  services/overview/summary.cpp
   services/owned/hold_queue.cpp
   services/owned/hold_turns.cpp
   services/owned/owners.cpp
@@ -273,11 +209,6 @@ target_sources(starling_node PRIVATE
   services/owned/task_locks.cpp
   services/owned/task_orders.cpp
   services/owned/task_votes.cpp
-  services/questions/question_drafts.cpp
-  services/questions/question_index.cpp
-  services/questions/question_record.cpp
-  services/questions/question_service.cpp
-  services/questions/question_steps.cpp
   services/state/state_steps.cpp
   services/tasks/task_spending.cpp
   services/tasks/task_steps.cpp
@@ -288,14 +219,6 @@ target_sources(starling_node PRIVATE
   services/recovery/gathering.cpp
   services/recovery/recovery_service.cpp
   services/recovery/salvage.cpp
-  services/schedules/schedule_record.cpp
-  services/schedules/schedule_service.cpp
-  services/schedules/schedule_steps.cpp
-  services/search/nearest_keys.cpp
-  services/search/search_service.cpp
-  services/search/sketch.cpp
-  services/search/sketch_graph.cpp
-  services/search/vector_index.cpp
   services/state/abandoned_intents.cpp
   services/state/act_service.cpp
   services/state/commits.cpp

@@ -45,21 +45,16 @@ target_sources(starling_server PRIVATE
   routes/access/routes_endpoints.cpp
   routes/access/routes_tokens.cpp
   routes/deciding/routes_agreement.cpp
-  routes/deciding/routes_claims.cpp
-  routes/deciding/routes_consults.cpp
   routes/deciding/routes_limits.cpp
-  routes/deciding/routes_questions.cpp
   routes/deciding/routes_votes.cpp
   routes/events/cloud_events.cpp
   routes/events/portable_cursor.cpp
-  routes/events/routes_causes.cpp
   routes/events/routes_events.cpp
   routes/events/routes_groups.cpp
   routes/events/routes_mail.cpp
   routes/mesh/routes_agents.cpp
   routes/mesh/routes_doctor.cpp
   routes/mesh/routes_node.cpp
-  routes/mesh/routes_overview.cpp
   routes/mesh/routes_policy.cpp
   routes/mesh/routes_recovery.cpp
   routes/mesh/routes_removals.cpp
@@ -71,25 +66,17 @@ target_sources(starling_server PRIVATE
   routes/requests/request_headers.cpp
   routes/routes.cpp
   routes/state/key_record_json.cpp
-  routes/state/routes_conflicts.cpp
   routes/state/routes_contracts.cpp
-  routes/state/routes_features.cpp
-  routes/state/routes_marks.cpp
-  routes/state/routes_search.cpp
   routes/state/routes_sql.cpp
   routes/state/routes_state.cpp
   routes/state/routes_transfer.cpp
   routes/state/routes_watches.cpp
   routes/tasks/bids.cpp
-  routes/tasks/routes_asks.cpp
   routes/tasks/routes_bids.cpp
   routes/tasks/routes_holds.cpp
   routes/tasks/routes_builds.cpp
   routes/tasks/routes_costs.cpp
-  routes/tasks/routes_listings.cpp
-  routes/tasks/routes_output.cpp
   routes/tasks/routes_pauses.cpp
-  routes/tasks/routes_schedules.cpp
   routes/tasks/routes_steps.cpp
   routes/tasks/routes_tasks.cpp
   sql/memory.cpp
@@ -104,11 +91,9 @@ target_sources(starling_server PRIVATE
   tools/routes_tools.cpp
   tools/tools.cpp
   tools/tools_acts.cpp
-  tools/tools_causes.cpp
   tools/tools_events.cpp
   tools/tools_mail.cpp
   tools/tools_mesh.cpp
-  tools/tools_output.cpp
   tools/tools_results.cpp
   tools/tools_state.cpp
   tools/tools_tasks.cpp

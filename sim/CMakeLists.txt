@@ -11,9 +11,6 @@ target_sources(starling_sim PRIVATE
   checks/custody_check.cpp
   checks/seat_check.cpp
   clients/act_load.cpp
-  clients/claim_load.cpp
-  clients/ask_load.cpp
-  clients/conflict_load.cpp
   clients/trip_load.cpp
   clients/update_load.cpp
   clients/bank_load.cpp
@@ -26,7 +23,6 @@ target_sources(starling_sim PRIVATE
   clients/edit_load.cpp
   clients/expiry_load.cpp
   clients/fact_load.cpp
-  clients/feature_load.cpp
   clients/group_load.cpp
   plan/fault_reader.cpp
   checks/head_check.cpp
@@ -41,7 +37,6 @@ target_sources(starling_sim PRIVATE
   clients/lease_load.cpp
   clients/limit_load.cpp
   clients/mail_load.cpp
-  clients/mark_load.cpp
   clients/member_watch.cpp
   checks/membership_check.cpp
   network/liar.cpp
@@ -68,8 +63,6 @@ target_sources(starling_sim PRIVATE
   plan/quantity.cpp
   plan/region_fields.cpp
   clients/name_survey.cpp
-  clients/output_load.cpp
-  clients/question_load.cpp
   clients/record_load.cpp
   clients/recovery_load.cpp
   clients/register_load.cpp
@@ -97,7 +90,6 @@ target_sources(starling_sim PRIVATE
   clients/fleet_load.cpp
   clients/gate_load.cpp
   clients/large_load.cpp
-  clients/schedule_load.cpp
   checks/choice_account.cpp
   clients/step_load.cpp
   clients/step_programs.cpp

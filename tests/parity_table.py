@@ -11,7 +11,7 @@ class Gap(NamedTuple):
 
 class Row(NamedTuple):
     name: str
-    requests: str       # the structs of node/calls, separated by spaces
+    requests: str       # the structs of the requests, separated by spaces
     node: str | Gap     # functions of starling::calls, or Node::method
     agent: str | Gap    # functions of starling::calls, or Ctx::method
     http: str | Gap

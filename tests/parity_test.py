@@ -21,16 +21,19 @@ from parity_table import OUTSIDE, TABLE, Gap  # noqa: E402
 
 COLUMNS = {"node": "C++ `Node`", "agent": "Simulated agent", "http": "HTTP", "cli": "Command line",
            "python": "Python", "mcp": "MCP"}
+CALLS = ("node/calls/*.hpp", "features/*/calls.hpp")
+CLIENTS = ("node/client/*.cpp", "features/*/client.cpp")
 
 
-def code_in(pattern):
-    return "\n".join(re.sub(r"//.*", "", path.read_text()) for path in sorted(ROOT.glob(pattern)))
+def code_in(*patterns):
+    paths = sorted(path for pattern in patterns for path in ROOT.glob(pattern))
+    return "\n".join(re.sub(r"//.*", "", path.read_text()) for path in paths)
 
 
 def requests_of_node():
-    """The structs in node/calls that have a call number."""
+    """The structs in CALLS that have a call number."""
     return set(re.findall(r"struct (\w+) \{\s*static constexpr Call call\b",
-                          code_in("node/calls/*.hpp")))
+                          code_in(*CALLS)))
 
 
 def requests_by_function():
@@ -39,7 +42,7 @@ def requests_by_function():
                           code_in("include/starling/*.hpp"))
     bodies = {}
     for name, body in re.findall(r"^\w[^\n(;]*?\b(\w+)\((?:[^;{]|\{\})*\{\n(.*?)^\}",
-                                 code_in("node/client/*.cpp"), re.M | re.S):
+                                 code_in(*CLIENTS), re.M | re.S):
         bodies[name] = bodies.get(name, "") + body
 
     def built_by(name, seen):
@@ -98,8 +101,8 @@ def faults(table, real, functions, requests):
     for row in table:
         yield from (f"{row.name}: {each}" for each in faults_of_row(row, real, functions))
     listed = {name for row in table for name in row.requests.split()}
-    yield from (f"node/calls has no {name}" for name in sorted(listed - requests))
-    yield from (f"{name} of node/calls is in no row"
+    yield from (f"there is no request {name}" for name in sorted(listed - requests))
+    yield from (f"the request {name} is in no row"
                 for name in sorted(requests - listed - OUTSIDE.keys()))
     for column, names in (("node", set(functions)), ("http", real["http"]), ("mcp", real["mcp"])):
         listed = {name for row in table for name in names_in(getattr(row, column))}
@@ -125,7 +128,7 @@ def members_of(enum, header):
 def declared_for_combinations():
     """By part of the table, the names that the node declares."""
     calls = re.findall(r"struct (\w+) \{\s*static constexpr Call call\{(.*?)\}",
-                       code_in("node/calls/*.hpp"), re.S)
+                       code_in(*CALLS), re.S)
     repeated = {name for name, rules in calls
                 if re.search(r"Repeat::(once|again)\b", rules) and "Effect::none" not in rules}
     return {"row": repeated, "column": members_of("Place", "node/calls/call.hpp"),

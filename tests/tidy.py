@@ -14,7 +14,8 @@ from pathlib import Path
 
 import tidy_classes
 import tidy_source
-from tidy_table import BANS, LAYERS, LIBRARY, MAY_INCLUDE, PLACES, README_FOLDERS, TABLES
+from tidy_table import (BANS, FEATURE_PARTS, LAYERS, LIBRARY, MAY_INCLUDE, PLACES, README_FOLDERS,
+                        TABLES)
 
 LINES_MAX, COLUMNS_MAX, FUNCTION_MAX, MEDIAN_MAX = 500, 100, 70, 10
 BUDGET_SLACK_MAX = 500               # so that a deletion does not leave room for silent growth
@@ -60,7 +61,16 @@ class File:
             self.functions, self.types = tidy_source.definitions(self.stripped)
 
 
+def home_of(name):
+    """The path by which a file is judged: a part of a feature counts as a file of a component."""
+    match = re.match(r"features/(\w+)/(\w+)[./]", name)
+    if match and match[2] in FEATURE_PARTS:
+        return FEATURE_PARTS[match[2]].format(name=match[1]) + "/" + Path(name).name
+    return name
+
+
 def place_of(name):
+    name = home_of(name)
     for folder in sorted(PLACES, key=len, reverse=True):
         if name == folder or name.startswith(folder + "/"):
             return PLACES[folder]
@@ -128,7 +138,7 @@ def dependency(files):
 
 def layer_of(name):
     """The component, row and folder of a file in LAYERS; None if it is in no layer."""
-    component, _, folder = name.rpartition("/")[0].partition("/")
+    component, _, folder = home_of(name).rpartition("/")[0].partition("/")
     for row, folders in enumerate(LAYERS.get(component, [])):
         for each in folders:
             if f"{folder}/".startswith(f"{each}/"):
@@ -140,8 +150,11 @@ def layer_of(name):
 def layer(files):
     for file in files:
         own = layer_of(file.name) if file.is_cpp else None
-        if file.is_cpp and not own and file.name.partition("/")[0] in LAYERS:
+        top = home_of(file.name).partition("/")[0]
+        if file.is_cpp and not own and top in LAYERS:
             yield file.name, 1, "the folder of this file is not in LAYERS of tests/tidy_table.py"
+        if file.is_cpp and top == "features":
+            yield file.name, 1, "this file is in none of the FEATURE_PARTS of tests/tidy_table.py"
         for line, _, target in file.includes if own else []:
             used = layer_of(target)
             if used and used != own and used[0] == own[0] and used[1] >= own[1]:
@@ -151,7 +164,7 @@ def layer(files):
 @rule
 def service_header(files):
     """An edit of a service's class must recompile only its folder and one unit of the core."""
-    services = {file.name for file in files if file.name.startswith("node/services/")
+    services = {file.name for file in files if file.name.startswith(("node/services/", "features/"))
                 and re.search(r"(?:: public Service|class MemberService) \{", file.text)}
     for file in files:
         is_bound = file.is_cpp and file.folder in LIBRARY and not SERVICE_USERS.match(file.name)
@@ -312,7 +325,7 @@ def listed_source(files):
              for f in files if f.path.name == "CMakeLists.txt"}
     modules = "".join(f.text for f in files if f.path.suffix == ".cmake")
     for file in files:
-        if file.name.endswith(".cpp"):
+        if file.name.endswith(".cpp") and not file.name.startswith("features/"):  # found by part
             parents = [str(parent) for parent in Path(file.name).parents]
             if not any(re.search(rf"(?<![\w.-]){re.escape(file.path.name)}\b", lists.get(p, ""))
                        for p in parents) and "/" + file.name not in modules:
@@ -322,7 +335,8 @@ def listed_source(files):
 @rule
 def readme(files):
     by_name = {file.name: file for file in files}
-    for folder in README_FOLDERS:
+    features = {match[0] for name in by_name if (match := re.match(r"features/\w+(?=/)", name))}
+    for folder in [*README_FOLDERS, *features]:
         if any(f.is_cpp and Path(f.name).is_relative_to(folder) for f in files):
             if folder + "/README.md" not in by_name:
                 yield folder, 0, "the folder has no README.md"

@@ -29,21 +29,27 @@ PLACES = {                           # longest first: where a path belongs
     "node": "node", "journal": "journal", "sim": "sim", "cli": "cli", "tests": "tests",
     "bench": "bench", "examples": "examples",
 }
+# A file or folder features/NAME/PART follows the rules of this folder. features/CMakeLists.txt
+# compiles it into the same component.
+FEATURE_PARTS = {
+    "calls": "node/calls", "client": "node/client", "service": "node/features/{name}",
+    "routes": "server/routes", "tools": "server/tools", "commands": "cli/commands",
+    "runner": "cli/exec", "load": "sim/clients",
+}
 # The folders of a component from the bottom up.  Each may include itself and those in earlier rows.
 LAYERS = {
     "node": [["calls"], ["kit"], ["links", "policy", "client", "founding", "blobs"],
              ["routes"], ["services/gates"],
              ["services/members", "services/agreement", "services/tasks", "services/voters"],
              ["services/recovery"],
-             ["services/state"], ["services/events"], ["services/groups"], ["services/claims"],
-             ["services/causes", "services/marks"],
-             ["services/scan"],
-             ["services/consults", "services/questions"],
-             ["services/votes", "services/limits", "services/asking", "services/features"],
-             ["services/search", "services/owned"],
-             ["services/builds", "services/listings", "services/schedules", "services/steps"],
-             ["services/ladder", "services/tokens", "services/output"],
-             ["services/overview"], ["core"]],
+             ["services/state"], ["services/events"], ["services/groups"],
+             ["services/votes", "services/limits"], ["services/owned"],
+             ["services/builds", "services/steps"], ["services/tokens"],
+             ["features/asking", "features/causes", "features/claims", "features/consults",
+              "features/derived", "features/ladder", "features/listings", "features/marks",
+              "features/output", "features/questions", "features/scan", "features/schedules",
+              "features/search"],
+             ["features/overview"], ["core"]],
     "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["cluster"],
                 ["backend"], ["api"]],
     "server": [["common"], ["http"], ["documents"], ["sql"], ["routes"], ["tools", "console"],
@@ -89,7 +95,7 @@ FOLDER_BUDGETS = {
     "tests": 115_800, "typescript": 23_700,
 }
 README_FOLDERS = [
-    "base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "server", "cli",
+    "base", "crdt", "gossip", "quorum", "auction", "node", "features", "runtime", "server", "cli",
     "console", "journal", "sim", "sim/agents", "tests", "bench", "examples"]
 
 DETERMINISTIC = {"public", "base", "calls", "node", "sim", "agents"} | CORES
@@ -108,20 +114,20 @@ VALUE_FILES = {"include/starling/value.hpp", "base/value.cpp", "base/codec.hpp",
 BID_FILES = {"include/starling/bid.hpp", "include/starling/session.hpp", "base/fields.hpp",
              "auction/bidding/bid_values.hpp", "auction/bidding/bid_values.cpp"}
 # A merged answer goes only to its caller, so no replica depends on its arithmetic.
-MERGE_FILES = {"node/services/asking/merging.cpp"}
+MERGE_FILES = {"features/asking/service/merging.cpp"}
 # The same for the scores of a search, which use only operations that IEEE 754 rounds exactly.
 MERGE_FILES |= {"include/starling/search.hpp", "base/vectors.hpp", "base/vectors.cpp",
                 "base/packed_vectors.hpp", "node/policy/vector_rule.hpp",
-                "node/policy/vector_rule.cpp", "node/client/search_calls.cpp",
-                *(f"node/services/search/{name}" for name in (
+                "node/policy/vector_rule.cpp", "features/search/client.cpp",
+                *(f"features/search/service/{name}" for name in (
                     "sketch.hpp", "sketch.cpp", "sketch_graph.cpp", "nearest_keys.hpp",
                     "nearest_keys.cpp", "search_service.cpp"))}
 # The same for the weights and confidences of votes.
 BID_FILES |= {"include/starling/decision.hpp", "include/starling/vote.hpp",
               "node/kit/vote_numbers.hpp", "node/kit/vote_numbers.cpp"}
 # The same for the amounts of marks, which decay in fixed point.
-BID_FILES |= {"include/starling/mark.hpp", "node/calls/marks.hpp", "node/client/mark_calls.cpp",
-              "node/services/marks/mark_numbers.hpp"}
+BID_FILES |= {"include/starling/mark.hpp", "features/marks/calls.hpp", "features/marks/client.cpp",
+              "features/marks/service/mark_numbers.hpp"}
 
 
 @dataclass

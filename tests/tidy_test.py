@@ -161,13 +161,13 @@ SERVICE = HEADER + "class AService final : public Service {\n};\n"
 # rule -> trees, each planted whole.
 TREES = {
     "service_header": [
-        *({"node/services/marks/a.hpp": SERVICE,
-           user: HEADER + '#include "node/services/marks/a.hpp"\n'}
+        *({"features/marks/service/a.hpp": SERVICE,
+           user: HEADER + '#include "features/marks/service/a.hpp"\n'}
           for user in ("node/core/parts.hpp", "node/core/large_requests.cpp", "sim/a.cpp",
                        "node/services/votes/a.cpp")),
-        {f"node/services/marks/a{i}.hpp": SERVICE for i in range(11)} | {
+        {f"features/marks/service/a{i}.hpp": SERVICE for i in range(11)} | {
             "node/core/core.cpp":
-                "".join(f'#include "node/services/marks/a{i}.hpp"\n' for i in range(11))}],
+                "".join(f'#include "features/marks/service/a{i}.hpp"\n' for i in range(11))}],
     "json_files": [{f"cli/j{i}.cpp": "#include <nlohmann/json.hpp>\n" for i in range(6)}],
     "beast_files": [
         {f"server/http/b{i}.cpp": "#include <boost/beast/http.hpp>\n" for i in range(2)},

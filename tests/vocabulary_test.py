@@ -99,7 +99,7 @@ class Vocabulary(unittest.TestCase):
                          ["a.md:2: 'Level 15'; describe the current behaviour"])
 
     def test_only_the_pages_on_upgrades_name_a_level_number(self):
-        patterns = ("*.md", "*/README.md", "docs/**/*.md")
+        patterns = ("*.md", "*/README.md", "features/*/README.md", "docs/**/*.md")
         pages = {page.relative_to(ROOT) for each in patterns for page in ROOT.glob(each)}
         self.assert_none([each for page in sorted(pages) if str(page) not in PAGES_ON_LEVELS
                           for each in level_numbers(page, (ROOT / page).read_text())])

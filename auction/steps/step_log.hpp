@@ -47,7 +47,7 @@ struct LogEntry {
                           took)
 
     // Such an entry is no step, and its `details` are encoded LoggedChoices. Its `value` is empty,
-    // or holds output (node/services/output/output.hpp).
+    // or holds output (features/output/service/output.hpp).
     [[nodiscard]] bool is_choices() const { return name.empty() && kind == TaskStepKind::step; }
 
     [[nodiscard]] bool is_output() const { return is_choices() && !value.empty(); }

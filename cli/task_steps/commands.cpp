@@ -3,9 +3,9 @@
 
 #include "cli/client/asking.hpp"
 #include "cli/client/values.hpp"
-#include "cli/inbox/asking.hpp"
 #include "cli/task_steps/step_client.hpp"
 #include "cli/task_steps/step_command.hpp"
+#include "features/questions/commands/asking.hpp"
 #include "server/common/json.hpp"
 #include "server/common/moments.hpp"
 #include "server/common/words.hpp"

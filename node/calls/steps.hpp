@@ -3,8 +3,8 @@
 // Values, thread safe.
 #pragma once
 
+#include "features/questions/calls.hpp"
 #include "node/calls/limits.hpp"
-#include "node/calls/questions.hpp"
 #include "node/calls/votes.hpp"
 #include "node/calls/work.hpp"
 #include <starling/task_wait.hpp>

@@ -1,5 +1,5 @@
 // The requests of askers and electors (starling/vote.hpp).
-#include "node/calls/consults.hpp"
+#include "features/consults/calls.hpp"
 #include "node/calls/votes.hpp"
 #include "node/client/questions.hpp"
 #include "node/kit/vote_numbers.hpp"

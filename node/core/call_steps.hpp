@@ -11,8 +11,8 @@
 // Not thread safe.
 #pragma once
 
+#include "features/causes/calls.hpp"
 #include "node/calls/agreement.hpp"
-#include "node/calls/causes.hpp"
 #include "node/calls/limits.hpp"
 #include "node/calls/locks.hpp"
 #include "node/calls/mail.hpp"

@@ -1,9 +1,9 @@
 // The requests that choose between a proposed decision, a vote and a question, and the reads that
 // could reveal a sealed vote.
+#include "features/questions/service/question_service.hpp"
 #include "node/core/serving.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/agreement/agreement_service.hpp"
-#include "node/services/questions/question_service.hpp"
 #include "node/services/votes/sealed_votes.hpp"
 #include "node/services/votes/vote_service.hpp"
 

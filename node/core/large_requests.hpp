@@ -8,9 +8,9 @@
 // Included in node/core only. Not thread safe.
 #pragma once
 
-#include "node/calls/asking.hpp"
+#include "features/asking/calls.hpp"
+#include "features/marks/calls.hpp"
 #include "node/calls/mail.hpp"
-#include "node/calls/marks.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/steps.hpp"
 #include "node/calls/transfer.hpp"

@@ -1,15 +1,15 @@
 // The requests about this node as a whole: its status, its diagnosis and its shutdown.
+#include "features/causes/service/cause_service.hpp"
+#include "features/overview/service/stranded_shares.hpp"
+#include "features/schedules/service/schedule_service.hpp"
 #include "node/core/serving.hpp"
 #include "node/kit/step_context.hpp"
-#include "node/services/causes/cause_service.hpp"
 #include "node/services/limits/limit_service.hpp"
 #include "node/services/members/departure_service.hpp"
 #include "node/services/members/doctor_service.hpp"
 #include "node/services/members/ephemeral_service.hpp"
 #include "node/services/members/member_service.hpp"
 #include "node/services/members/storage_service.hpp"
-#include "node/services/overview/stranded_shares.hpp"
-#include "node/services/schedules/schedule_service.hpp"
 #include "node/services/state/state_service.hpp"
 #include "node/services/voters/voter_service.hpp"
 

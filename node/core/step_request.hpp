@@ -13,12 +13,12 @@
 #pragma once
 
 #include "base/hash.hpp"
+#include "features/asking/calls.hpp"
+#include "features/marks/calls.hpp"
+#include "features/questions/calls.hpp"
 #include "node/calls/agreement.hpp"
-#include "node/calls/asking.hpp"
 #include "node/calls/limits.hpp"
 #include "node/calls/mail.hpp"
-#include "node/calls/marks.hpp"
-#include "node/calls/questions.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/votes.hpp"
 #include "node/calls/work.hpp"

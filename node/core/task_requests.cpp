@@ -1,8 +1,8 @@
 // The requests about tasks that need several services: offers, suspensions and the end of a run.
+#include "features/asking/service/ask_service.hpp"
+#include "features/output/service/emit_service.hpp"
 #include "node/core/serving.hpp"
-#include "node/services/asking/ask_service.hpp"
 #include "node/services/members/agent_service.hpp"
-#include "node/services/output/emit_service.hpp"
 #include "node/services/steps/graph_service.hpp"
 #include "node/services/steps/step_service.hpp"
 #include "node/services/tasks/divergence.hpp"

@@ -2,7 +2,7 @@
 
 #include "base/characters.hpp"
 #include "base/timestamp.hpp"
-#include "node/calls/schedules.hpp"
+#include "features/schedules/calls.hpp"
 
 #include <algorithm>
 

@@ -1,7 +1,7 @@
 #include "node/kit/step_bytes.hpp"
 
 #include "base/characters.hpp"
-#include "node/calls/causes.hpp"
+#include "features/causes/calls.hpp"
 
 #include <cstring>
 

@@ -34,7 +34,7 @@ struct ConflictRule {
     std::string owner{};                  // the one agent that may write now; empty: all may
     std::vector<std::string> priority{};  // Merge::priority: the first of these that wrote wins
 
-    // The rungs above the rule (node/services/ladder). Zero or empty: there is no such rung.
+    // The rungs above the rule (features/ladder/service). Zero or empty: there is no such rung.
     Duration negotiate{};
     std::string arbiter{};
     Duration arbiter_within = std::chrono::minutes{5};

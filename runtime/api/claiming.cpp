@@ -1,5 +1,5 @@
 // The functions of starling/claim.hpp that take a Node and a handler.
-#include "node/services/claims/claims.hpp"
+#include "features/claims/service/claims.hpp"
 
 #include <utility>
 

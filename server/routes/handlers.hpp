@@ -94,7 +94,7 @@ template <class T>
 // The field `steps` of POST /v1/transactions.
 [[nodiscard]] Result<std::vector<WriteStep>> transaction_steps_in(Fields& in);
 
-// The response of /v1/state with a delimiter (tasks/routes_listings.cpp).
+// The response of /v1/state with a delimiter (features/listings/routes.cpp).
 void answer_with_prefixes(Node& node, const PrefixQuery& query, const Exchange& exchange);
 
 // A moment that a request names: start, or a time such as 10:00.  Nothing for now, or without it.

@@ -1,6 +1,6 @@
-// The table `state`. It reads packed pages (node/calls/scan.hpp), and requests the next page while
+// The table `state`. It reads packed pages (features/scan/calls.hpp), and requests the next page while
 // SQLite works on the present one.
-#include "node/calls/scan.hpp"
+#include "features/scan/calls.hpp"
 #include "server/sql/stored_json.hpp"
 #include "server/sql/table.hpp"
 

@@ -1,5 +1,5 @@
 // Tools of a model: asking agents within a time budget, and asking a person.
-#include "node/calls/asking.hpp"
+#include "features/asking/calls.hpp"
 #include "server/common/words.hpp"
 #include "server/routes/requests/read_into.hpp"
 #include "server/tools/tools.hpp"

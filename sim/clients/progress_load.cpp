@@ -1,10 +1,10 @@
 #include "sim/clients/progress_load.hpp"
 
-#include "node/calls/consults.hpp"
+#include "features/consults/calls.hpp"
+#include "features/schedules/calls.hpp"
 #include "node/calls/limits.hpp"
 #include "node/calls/mail.hpp"
 #include "node/calls/policy.hpp"
-#include "node/calls/schedules.hpp"
 #include "node/calls/votes.hpp"
 #include "node/kit/schedule_times.hpp"
 #include "node/services/gates/permit_frames.hpp"

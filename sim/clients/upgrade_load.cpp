@@ -1,6 +1,6 @@
 #include "sim/clients/upgrade_load.hpp"
 
-#include "node/calls/marks.hpp"
+#include "features/marks/calls.hpp"
 #include "node/calls/upgrade.hpp"
 #include "sim/plan/deadlines.hpp"
 

@@ -12,7 +12,7 @@
 // Not thread safe.
 #pragma once
 
-#include "node/calls/consults.hpp"
+#include "features/consults/calls.hpp"
 #include "node/calls/votes.hpp"
 #include "sim/clients/paced_load.hpp"
 

@@ -1,4 +1,4 @@
-// Marks and expiring keys in the plans of the swarm. Their clients are sim/clients/mark_load.hpp
+// Marks and expiring keys in the plans of the swarm. Their clients are features/marks/load.hpp
 // and sim/clients/expiry_load.hpp.
 //
 // Pure functions: thread safe.

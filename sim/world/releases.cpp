@@ -1,6 +1,6 @@
 #include "sim/world/releases.hpp"
 
-#include "node/calls/marks.hpp"
+#include "features/marks/calls.hpp"
 #include "node/kit/mesh_level.hpp"
 
 #include <array>

@@ -10,7 +10,8 @@ sys.path.insert(0, str(SOURCE / "tests"))
 
 from tidy_source import LITERAL, strip_comments  # noqa: E402  (the path above)
 
-LIBRARY = ["base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "journal", "sim"]
+LIBRARY = ["base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "journal", "sim",
+           "features/*/service"]
 COMMENT = re.compile(r"(?:^[ ]*//.*\n)+|//.*", re.M)
 # These patterns match the code before an error name that is compared or returned.
 COMPARED = re.compile(r"[=!]=\s*$")
@@ -50,7 +51,7 @@ def strings_in_python(text):
 def quoted_in(folders, names, unless_after):
     """The names that are whole string literals in the code of these folders."""
     missing = set(names)
-    for path in (path for folder in folders for path in (SOURCE / folder).rglob("*")):
+    for path in (path for folder in folders for path in SOURCE.glob(f"{folder}/**/*")):
         if path.suffix not in {".cpp", ".hpp", ".py"} or path.name == Path(__file__).name:
             continue
         text = path.read_text()

@@ -73,7 +73,7 @@ class Operation:
 
     name: str
     repeat = Repeat.ONCE
-    requests = ""  # those in node/calls that it stands for
+    requests = ""  # the structs of the requests that it stands for
     takes_id = True
     needs_task = False
     is_stepped = True  # a handler should put it into a step

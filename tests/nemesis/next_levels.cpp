@@ -1,7 +1,7 @@
 // The table of levels of starling_next, a release that exists only in tests. It replaces the weak
 // definition in base/protocol.cpp, and treats leaving a mark as the feature of one more level.
 #include "base/protocol.hpp"
-#include "node/calls/marks.hpp"
+#include "features/marks/calls.hpp"
 
 #include <array>
 

@@ -2,8 +2,8 @@
 // nested members that a mesh of one node does not produce.
 #include "server/routes/openapi/response_schemas.hpp"
 
+#include "features/overview/calls.hpp"
 #include "node/calls/costs.hpp"
-#include "node/calls/overview.hpp"
 #include "node/calls/steps.hpp"
 #include "server/documents/documents.hpp"
 

@@ -1,6 +1,6 @@
 // Each invariant of the clients of marks and of expiring keys is broken once on purpose.
+#include "features/marks/load.hpp"
 #include "sim/clients/expiry_load.hpp"
-#include "sim/clients/mark_load.hpp"
 #include "tests/sim/desk.hpp"
 
 #include <catch2/catch.hpp>

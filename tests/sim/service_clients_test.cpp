@@ -1,11 +1,11 @@
 // Each invariant of the clients of large values, schedules, limited skills and trips is broken on
 // purpose.
+#include "features/schedules/load.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/schedule_times.hpp"
 #include "sim/clients/gate_load.hpp"
 #include "sim/clients/large_load.hpp"
-#include "sim/clients/schedule_load.hpp"
 #include "sim/clients/trip_load.hpp"
 #include "sim/world/voter_policy.hpp"
 #include "tests/sim/desk.hpp"

@@ -16,7 +16,8 @@ sys.path.insert(0, str(ROOT / "tests/support"))
 
 from effort import sized  # noqa: E402 - the path above
 
-SIMULATED = ("auction", "base", "crdt", "gossip", "include", "journal", "node", "quorum", "sim")
+SIMULATED = ("auction", "base", "crdt", "features", "gossip", "include", "journal", "node",
+             "quorum", "sim")
 
 
 def first_seed(part: str) -> int:

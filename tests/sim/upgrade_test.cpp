@@ -3,7 +3,7 @@
 #include "node/calls/upgrade.hpp"
 
 #include "base/rng.hpp"
-#include "node/calls/marks.hpp"
+#include "features/marks/calls.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "sim/plan/swarm_upgrade.hpp"
 #include "sim/run.hpp"

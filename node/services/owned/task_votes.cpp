@@ -1,6 +1,6 @@
 #include "node/services/owned/task_votes.hpp"
 
-#include "node/calls/questions.hpp"
+#include "features/questions/calls.hpp"
 #include "node/services/votes/vote_input.hpp"
 #include "node/services/votes/vote_rules.hpp"
 #include "node/services/votes/vote_views.hpp"

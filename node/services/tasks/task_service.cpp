@@ -3,7 +3,7 @@
 #include "base/hash.hpp"
 #include "base/limits.hpp"
 #include "base/value_codec.hpp"
-#include "node/calls/schedules.hpp"
+#include "features/schedules/calls.hpp"
 #include "node/kit/departures.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/mesh_level.hpp"

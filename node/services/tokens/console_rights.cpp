@@ -1,10 +1,10 @@
 #include "node/services/tokens/console_rights.hpp"
 
+#include "features/ladder/calls.hpp"
+#include "features/questions/calls.hpp"
 #include "node/calls/builds.hpp"
-#include "node/calls/conflicts.hpp"
 #include "node/calls/groups.hpp"
 #include "node/calls/limits.hpp"
-#include "node/calls/questions.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/steps.hpp"
 #include "node/calls/work.hpp"

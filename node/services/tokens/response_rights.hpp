@@ -6,7 +6,7 @@
 // Pure functions, thread safe.
 #pragma once
 
-#include "node/calls/questions.hpp"
+#include "features/questions/calls.hpp"
 #include "node/services/tokens/state_rights.hpp"
 
 #include <string>

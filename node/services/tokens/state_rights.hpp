@@ -3,14 +3,14 @@
 // Not thread safe.
 #pragma once
 
+#include "features/ladder/calls.hpp"
+#include "features/marks/calls.hpp"
+#include "features/scan/calls.hpp"
+#include "features/search/calls.hpp"
 #include "node/calls/agreement.hpp"
-#include "node/calls/conflicts.hpp"
 #include "node/calls/contracts.hpp"
 #include "node/calls/listings.hpp"
-#include "node/calls/marks.hpp"
 #include "node/calls/policy.hpp"
-#include "node/calls/scan.hpp"
-#include "node/calls/search.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/kit/token_grant.hpp"

@@ -1,8 +1,8 @@
 #include "node/services/votes/vote_coordinator.hpp"
 
 #include "base/mutant.hpp"
-#include "node/calls/consults.hpp"
-#include "node/calls/questions.hpp"
+#include "features/consults/calls.hpp"
+#include "features/questions/calls.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/votes/vote_input.hpp"

@@ -3,7 +3,7 @@
 // Pure functions, thread safe.
 #pragma once
 
-#include "node/calls/consults.hpp"
+#include "features/consults/calls.hpp"
 #include "node/services/votes/vote_record.hpp"
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // The pure parts of votes: validation, counting, early closing, and the index.
-#include "node/calls/questions.hpp"
+#include "features/questions/calls.hpp"
 #include "node/kit/strict_records.hpp"
 #include "node/services/votes/vote_index.hpp"
 #include "node/services/votes/vote_input.hpp"

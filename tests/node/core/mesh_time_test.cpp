@@ -1,6 +1,6 @@
 // Messages and expiring keys on a node whose wall clock is wrong.
+#include "features/marks/calls.hpp"
 #include "node/calls/mail.hpp"
-#include "node/calls/marks.hpp"
 #include "node/calls/state.hpp"
 #include "node/policy/policy.hpp"
 #include "tests/node/calling_village.hpp"

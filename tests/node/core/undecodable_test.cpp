@@ -1,9 +1,9 @@
 // A stored record that does not decode is an error, and the node leaves it unchanged.
 #include "base/stored.hpp"
+#include "features/schedules/calls.hpp"
 #include "node/calls/groups.hpp"
 #include "node/calls/limits.hpp"
 #include "node/calls/pauses.hpp"
-#include "node/calls/schedules.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
 #include "tests/node/calling_village.hpp"

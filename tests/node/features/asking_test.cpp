@@ -1,7 +1,7 @@
 // The pure parts of asking: merge rules, the cache of answers, and the stored form of its tasks.
 #include "auction/task/task.hpp"
-#include "node/services/asking/answer_cache.hpp"
-#include "node/services/asking/merging.hpp"
+#include "features/asking/service/answer_cache.hpp"
+#include "features/asking/service/merging.hpp"
 
 #include <catch2/catch.hpp>
 

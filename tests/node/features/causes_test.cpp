@@ -1,7 +1,7 @@
 // The stored steps and the queries on them, in a mesh of NodeCores with crashes and lost frames.
 #include "base/mutant.hpp"
+#include "features/causes/service/cause_service.hpp"
 #include "node/calls/state.hpp"
-#include "node/services/causes/cause_service.hpp"
 #include "tests/node/village.hpp"
 
 #include <catch2/catch.hpp>

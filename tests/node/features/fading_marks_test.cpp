@@ -1,6 +1,6 @@
 // Marks: sums across partitions and restarts, idempotency, wrong clocks and reclaimed space.
 #include "crdt/values.hpp"
-#include "node/calls/marks.hpp"
+#include "features/marks/calls.hpp"
 #include "node/calls/state.hpp"
 #include "tests/node/calling_village.hpp"
 

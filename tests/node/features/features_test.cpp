@@ -1,7 +1,7 @@
 // The pure parts of features. The simulator and python/tests/features/test_features.py cover the
 // protocol.
-#include "node/services/features/feature_records.hpp"
-#include "node/services/features/feature_store.hpp"
+#include "features/derived/service/feature_records.hpp"
+#include "features/derived/service/feature_store.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,6 +1,6 @@
 // Consultations and the conflict ladder under faults that need exact timing.
-#include "node/calls/conflicts.hpp"
-#include "node/calls/consults.hpp"
+#include "features/consults/calls.hpp"
+#include "features/ladder/calls.hpp"
 #include "tests/node/ruled_mesh.hpp"
 
 #include <algorithm>

@@ -1,11 +1,11 @@
 // The overview and the feed, in a mesh of NodeCores with a virtual clock.
-#include "node/calls/consults.hpp"
+#include "features/consults/calls.hpp"
+#include "features/overview/service/feed_service.hpp"
+#include "features/overview/service/overview_service.hpp"
+#include "features/questions/calls.hpp"
 #include "node/calls/groups.hpp"
-#include "node/calls/questions.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
-#include "node/services/overview/feed_service.hpp"
-#include "node/services/overview/overview_service.hpp"
 #include "tests/node/mutant_check.hpp"
 #include "tests/node/village.hpp"
 

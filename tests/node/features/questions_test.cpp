@@ -1,8 +1,8 @@
 // The human inbox: its stored record, paging, and the steps that take days.
+#include "features/questions/service/question_index.hpp"
 #include "node/calls/events.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/kit/strict_records.hpp"
-#include "node/services/questions/question_index.hpp"
 #include "tests/node/calling_village.hpp"
 
 #include <catch2/catch.hpp>

@@ -1,7 +1,6 @@
 // The pages of an SQL query show strict keys as of one moment.
-#include "node/calls/scan.hpp"
-
 #include "base/rng.hpp"
+#include "features/scan/calls.hpp"
 #include "tests/node/step_mesh.hpp"
 
 namespace starling::node::step_mesh {

@@ -1,6 +1,6 @@
 // Schedules: due times, and one task for each of them through crashes, outages and wrong clocks.
+#include "features/schedules/service/schedule_record.hpp"
 #include "node/kit/schedule_times.hpp"
-#include "node/services/schedules/schedule_record.hpp"
 #include "tests/node/calling_village.hpp"
 #include "tests/node/mutant_check.hpp"
 

@@ -1,12 +1,11 @@
 // Similarity search: its parts, and simulated nodes.
-#include "node/calls/search.hpp"
-
 #include "base/blob_ref.hpp"
 #include "base/packed_vectors.hpp"
 #include "base/rng.hpp"
+#include "features/search/calls.hpp"
+#include "features/search/service/nearest_keys.hpp"
 #include "node/calls/policy.hpp"
 #include "node/policy/policy.hpp"
-#include "node/services/search/nearest_keys.hpp"
 #include "tests/node/group_mesh.hpp"
 #include <starling/policy.hpp>
 

@@ -1,4 +1,4 @@
-#include "node/calls/output.hpp"
+#include "features/output/calls.hpp"
 #include "node/calls/recovery.hpp"
 #include "tests/node/step_mesh.hpp"
 

@@ -1,6 +1,6 @@
+#include "features/output/calls.hpp"
+#include "features/questions/calls.hpp"
 #include "node/calls/builds.hpp"
-#include "node/calls/output.hpp"
-#include "node/calls/questions.hpp"
 #include "tests/node/step_mesh.hpp"
 
 namespace starling::node::step_mesh::tree_output_test {

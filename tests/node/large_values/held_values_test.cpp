@@ -1,9 +1,9 @@
 // Who holds the values on disk: what a departure hands over, and what readers see of a lost one.
+#include "features/scan/calls.hpp"
 #include "node/calls/diagnosis.hpp"
 #include "node/calls/listings.hpp"
 #include "node/calls/members.hpp"
 #include "node/calls/removals.hpp"
-#include "node/calls/scan.hpp"
 #include "node/calls/transfer.hpp"
 #include "tests/node/large_value_mesh.hpp"
 

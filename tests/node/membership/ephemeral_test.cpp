@@ -1,6 +1,6 @@
 // Ephemeral nodes leave the member table by themselves.
+#include "features/overview/calls.hpp"
 #include "node/calls/members.hpp"
-#include "node/calls/overview.hpp"
 #include "node/calls/tokens.hpp"
 #include "node/calls/upgrade.hpp"
 #include "node/calls/work.hpp"

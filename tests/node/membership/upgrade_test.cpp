@@ -1,8 +1,8 @@
 // The level of a mesh rises in two phases, and releases that do not support it stay out.
 #include "node/calls/upgrade.hpp"
 
+#include "features/marks/calls.hpp"
 #include "node/calls/diagnosis.hpp"
-#include "node/calls/marks.hpp"
 #include "node/calls/recovery.hpp"
 #include "node/calls/state.hpp"
 #include "node/links/envelope.hpp"

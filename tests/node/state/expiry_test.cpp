@@ -1,5 +1,5 @@
 // The expiry of shared and strict keys, and the options of a listing.
-#include "node/calls/conflicts.hpp"
+#include "features/ladder/calls.hpp"
 #include "node/calls/transfer.hpp"
 #include "node/kit/reserved.hpp"
 #include "tests/node/ruled_mesh.hpp"

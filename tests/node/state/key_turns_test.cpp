@@ -1,5 +1,5 @@
 // Conditional writes of shared keys are atomic where nodes reach each other, and listed elsewhere.
-#include "node/calls/conflicts.hpp"
+#include "features/ladder/calls.hpp"
 #include "node/calls/diagnosis.hpp"
 #include "tests/node/step_mesh.hpp"
 

@@ -3,7 +3,7 @@
 #include "base/protocol.hpp"
 #include "base/rng.hpp"
 #include "crdt/field_stamps.hpp"
-#include "node/calls/conflicts.hpp"
+#include "features/ladder/calls.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/upgrade.hpp"
 #include "tests/node/calling_village.hpp"

@@ -1,6 +1,6 @@
 // The cost of a task with its subtasks, through discarded runs, pruned logs and lost nodes.
+#include "features/overview/calls.hpp"
 #include "node/calls/costs.hpp"
-#include "node/calls/overview.hpp"
 #include "tests/node/step_mesh.hpp"
 
 #include <catch2/catch.hpp>

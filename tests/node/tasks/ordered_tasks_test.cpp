@@ -1,8 +1,8 @@
 // Order keys, retries for a duration, kept payloads, and what the mesh
 // knows about skills.
 #include "base/protocol.hpp"
+#include "features/overview/calls.hpp"
 #include "node/calls/members.hpp"
-#include "node/calls/overview.hpp"
 #include "node/services/owned/task_locks.hpp"
 #include "tests/node/step_mesh.hpp"
 

@@ -1,6 +1,6 @@
 // Whole nodes whose workers fall silent: the cause of a death, runs that return, and keep_worker.
+#include "features/output/calls.hpp"
 #include "node/calls/costs.hpp"
-#include "node/calls/output.hpp"
 #include "tests/node/step_mesh.hpp"
 
 namespace starling::node::step_mesh::outages_test {
