@@ -99,19 +99,23 @@ target_sources(starling_server PRIVATE
   tools/tools_tasks.cpp
   tools/tool_choice.cpp
   tools/tool_schemas.cpp
-  tools/tools_asks.cpp
-  tools/tools_context.cpp
+  tools/tools_sql.cpp
   tools/tools_limits.cpp
-  tools/tools_schedules.cpp
+  tools/tools_pauses.cpp
   tools/tools_skills.cpp
   tools/tools_votes.cpp
   ${CMAKE_CURRENT_BINARY_DIR}/response_texts.cpp
 )
 
 # The schemas of the responses are text, which routes/openapi/response_schemas.cpp reads.
-file(READ routes/openapi/schemas.txt schemas_text)
+file(GLOB feature_schemas CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/features/*/schemas.txt)
+set(schemas_text "")
+foreach(file routes/openapi/schemas.txt ${feature_schemas})
+  file(READ ${file} text)
+  string(APPEND schemas_text "${text}")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+endforeach()
 configure_file(routes/openapi/response_texts.cpp.in response_texts.cpp @ONLY)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS routes/openapi/schemas.txt)
 # A unit of its own, so that a change of the text does not recompile the server.
 set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/response_texts.cpp
   TARGET_DIRECTORY starling_server PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

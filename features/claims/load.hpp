@@ -7,7 +7,7 @@
 // Not thread safe.
 #pragma once
 
-#include "node/calls/locks.hpp"
+#include "features/claims/calls.hpp"
 #include "sim/clients/lock_reliance.hpp"
 #include "sim/clients/paced_load.hpp"
 

@@ -1,11 +1,10 @@
-// Calls for acts and claims.
+// Calls for acts, and what the calls for claims share with them.
 //
 // Values, thread safe.
 #pragma once
 
 #include "node/calls/state.hpp"
 #include <starling/act.hpp>
-#include <starling/claim.hpp>
 
 #include <algorithm>
 #include <string>
@@ -20,17 +19,6 @@ STARLING_DESCRIBE(ActOptions, agent, what, trace, wait, timeout, fields, id, fen
 STARLING_DESCRIBE(ActState, phase, id, fence, remaining, record, unfinished, owners, refusal,
                   traceparent)
 STARLING_DESCRIBE_LATER(ActEnd, (changes, merge, failed, timeout), write_id)
-
-STARLING_DESCRIBE(Claim, id, agent, patterns, reason, project, under, since_ms)
-STARLING_DESCRIBE(ClaimOptions, timeout, fence)
-STARLING_DESCRIBE(ClaimState, phase, claim, fence, remaining, refusal, rival)
-STARLING_DESCRIBE(ClaimQuery, project, names, against)
-STARLING_DESCRIBE(ClaimList, claims)
-
-// The record of claims limits their number, not the size of a page.
-inline void read_struct(Reader& in, ClaimList& list) {
-    read_with_long_list<Claim>(in, list);
-}
 
 }  // namespace starling
 
@@ -52,7 +40,6 @@ struct LockAnswer {
 };
 
 using ActAnswer = LockAnswer<ActState>;
-using ClaimAnswer = LockAnswer<ClaimState>;
 
 // A stream (starling/lock.hpp).
 struct ActAsk {
@@ -80,48 +67,6 @@ struct ActEndAsk {
 
     Footprint footprint() const { return {Target::record(key), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(key, id, end)
-};
-
-// A stream (starling/lock.hpp).
-struct ClaimAsk {
-    static constexpr Call call{197, Effect::kept, Repeat::again, Values::small, Causes::response};
-    using Answer = ClaimAnswer;
-
-    Claim wish;
-    ClaimOptions options{};
-
-    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
-    STARLING_FIELDS(wish, options)
-};
-
-// The caller holds the lease of the claim.
-struct ClaimAddAsk {
-    static constexpr Call call{198, Effect::kept, Repeat::again, Values::small, Causes::response};
-    using Answer = ClaimAnswer;
-
-    Claim wish;
-
-    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
-    STARLING_FIELDS(wish)
-};
-
-struct ClaimEndAsk {
-    static constexpr Call call{199, Effect::some, Repeat::again, Values::small, Causes::response};
-    using Answer = Written;
-
-    std::string id;
-
-    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
-    STARLING_FIELDS(id)
-};
-
-struct ClaimListAsk {
-    static constexpr Call call{200, Effect::none};
-    using Answer = ClaimList;
-
-    ClaimQuery query;
-
-    STARLING_FIELDS(query)
 };
 
 }  // namespace starling::node

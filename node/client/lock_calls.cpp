@@ -1,4 +1,4 @@
-// The requests for acts and claims.
+// The requests for acts.
 #include "node/calls/locks.hpp"
 #include "node/client/questions.hpp"
 
@@ -10,22 +10,6 @@ Stream<ActState> act(const std::string& key, const ActOptions& options) {
 
 Request<Written> end_act(const std::string& key, const std::string& id, const ActEnd& end) {
     return detail::request_of(node::ActEndAsk{key, id, end});
-}
-
-Stream<ClaimState> claim(const Claim& wish, const ClaimOptions& options) {
-    return detail::as_stream(detail::request_of(node::ClaimAsk{wish, options}));
-}
-
-Request<ClaimState> add_claim(const Claim& wish) {
-    return detail::request_of(node::ClaimAddAsk{wish});
-}
-
-Request<Written> end_claim(const std::string& id) {
-    return detail::request_of(node::ClaimEndAsk{id});
-}
-
-Request<ClaimList> claims(const ClaimQuery& query) {
-    return detail::request_of(node::ClaimListAsk{query});
 }
 
 }  // namespace starling::calls

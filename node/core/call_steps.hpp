@@ -12,6 +12,7 @@
 #pragma once
 
 #include "features/causes/calls.hpp"
+#include "features/claims/calls.hpp"
 #include "node/calls/agreement.hpp"
 #include "node/calls/limits.hpp"
 #include "node/calls/locks.hpp"

@@ -181,17 +181,17 @@ struct Tool {
 [[nodiscard]] std::span<const Tool> mail_tools();      // tools_mail.cpp
 [[nodiscard]] std::span<const Tool> mesh_tools();      // tools_mesh.cpp
 [[nodiscard]] std::span<const Tool> lease_tools();     // tools_mesh.cpp
-[[nodiscard]] std::span<const Tool> cause_tools();     // tools_causes.cpp
-[[nodiscard]] std::span<const Tool> sql_tools();       // tools_context.cpp
-[[nodiscard]] std::span<const Tool> mark_tools();      // tools_context.cpp
-[[nodiscard]] std::span<const Tool> feature_tools();   // tools_context.cpp
-[[nodiscard]] std::span<const Tool> ask_tools();       // tools_asks.cpp
-[[nodiscard]] std::span<const Tool> human_tools();     // tools_asks.cpp
+[[nodiscard]] std::span<const Tool> cause_tools();     // features/causes/tools.cpp
+[[nodiscard]] std::span<const Tool> sql_tools();       // tools_sql.cpp
+[[nodiscard]] std::span<const Tool> mark_tools();      // features/marks/tools.cpp
+[[nodiscard]] std::span<const Tool> feature_tools();   // features/derived/tools.cpp
+[[nodiscard]] std::span<const Tool> ask_tools();       // features/asking/tools.cpp
+[[nodiscard]] std::span<const Tool> human_tools();     // features/questions/tools.cpp
 [[nodiscard]] std::span<const Tool> vote_tools();      // tools_votes.cpp
 [[nodiscard]] std::span<const Tool> limit_tools();     // tools_limits.cpp
-[[nodiscard]] std::span<const Tool> schedule_tools();  // tools_schedules.cpp
-[[nodiscard]] std::span<const Tool> pause_tools();     // tools_schedules.cpp
-[[nodiscard]] std::span<const Tool> output_tools();    // tools_output.cpp
+[[nodiscard]] std::span<const Tool> schedule_tools();  // features/schedules/tools.cpp
+[[nodiscard]] std::span<const Tool> pause_tools();     // tools_pauses.cpp
+[[nodiscard]] std::span<const Tool> output_tools();    // features/output/tools.cpp
 
 [[nodiscard]] std::span<const Tool> transaction_tools();  // tools_state.cpp
 

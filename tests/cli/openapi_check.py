@@ -41,7 +41,7 @@ class OpenApi:
     def check(self, route, status, media_type, value):
         """`value` is the decoded body, or one event of a stream."""
         differences = self.differences(route, status, media_type, value)
-        assert not differences, f"{route} differs from routes/openapi/schemas.txt: {differences}"
+        assert not differences, f"{route} differs from its schemas.txt: {differences}"
 
     def differences(self, route, status, media_type, value):
         responses = self.routes[route]

@@ -15,8 +15,8 @@
 // Not thread safe.
 #pragma once
 
+#include "features/claims/calls.hpp"
 #include "node/calls/agreement.hpp"
-#include "node/calls/locks.hpp"
 #include "node/kit/cause_log.hpp"
 #include "node/kit/service.hpp"
 

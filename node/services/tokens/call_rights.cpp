@@ -2,6 +2,7 @@
 
 #include "features/asking/calls.hpp"
 #include "features/causes/calls.hpp"
+#include "features/claims/calls.hpp"
 #include "features/consults/calls.hpp"
 #include "features/derived/calls.hpp"
 #include "features/ladder/calls.hpp"

@@ -1,6 +1,7 @@
 // Gives each kind of access token every call, aimed at the marked data of the agent "shop".
 #include "features/asking/calls.hpp"
 #include "features/causes/calls.hpp"
+#include "features/claims/calls.hpp"
 #include "features/consults/calls.hpp"
 #include "features/derived/calls.hpp"
 #include "features/ladder/calls.hpp"
