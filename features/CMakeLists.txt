@@ -10,7 +10,7 @@ function(starling_feature_parts component)
   target_sources(starling_${component} PRIVATE ${sources})
 endfunction()
 
-starling_feature_parts(node client service)
+starling_feature_parts(node client service rights)
 starling_feature_parts(sim load)
 starling_feature_parts(server routes tools)
 starling_feature_parts(cli commands runner)

@@ -33,8 +33,8 @@ PLACES = {                           # longest first: where a path belongs
 # compiles it into the same component.
 FEATURE_PARTS = {
     "calls": "node/calls", "client": "node/client", "service": "node/features/{name}",
-    "routes": "server/routes", "tools": "server/tools", "commands": "cli/commands",
-    "runner": "cli/exec", "load": "sim/clients",
+    "rights": "node/services/tokens", "routes": "server/routes", "tools": "server/tools",
+    "commands": "cli/commands", "runner": "cli/exec", "load": "sim/clients",
 }
 # The folders of a component from the bottom up.  Each may include itself and those in earlier rows.
 LAYERS = {

@@ -144,6 +144,13 @@ LINES = {
     ("layer", "node/kit/a.cpp"): ['#include "node/core/core.hpp"'],
     ("layer", "node/links/a.cpp"): ['#include "node/policy/policy.hpp"'],
     ("layer", "node/services/state/a.cpp"): ['#include "node/services/groups/mail/mail.hpp"'],
+    ("layer", "node/services/steps/a.cpp"): ['#include "features/marks/service/a.hpp"'],
+    ("layer", "features/marks/service/a.cpp"): ['#include "features/scan/service/a.hpp"'],
+    ("layer", "features/marks/client.cpp"): ['#include "features/marks/service/a.hpp"'],
+    ("layer", "features/marks/a.cpp"): ["int a;"],
+    ("layer", "features/unlisted/service/a.cpp"): ["int a;"],
+    ("dependency", "features/marks/routes.cpp"): ['#include "features/marks/service/a.hpp"'],
+    ("clock", "features/marks/load.cpp"): ["auto t = std::chrono::steady_clock::now();"],
     ("layer", "runtime/os/a.cpp"): ['#include "runtime/driver/driver.hpp"'],
     ("layer", "server/common/a.cpp"): ['#include "server/routes/routes.hpp"'],
     ("layer", "node/a.cpp"): ["int a;"],
@@ -164,7 +171,7 @@ TREES = {
         *({"features/marks/service/a.hpp": SERVICE,
            user: HEADER + '#include "features/marks/service/a.hpp"\n'}
           for user in ("node/core/parts.hpp", "node/core/large_requests.cpp", "sim/a.cpp",
-                       "node/services/votes/a.cpp")),
+                       "features/overview/service/a.cpp")),
         {f"features/marks/service/a{i}.hpp": SERVICE for i in range(11)} | {
             "node/core/core.cpp":
                 "".join(f'#include "features/marks/service/a{i}.hpp"\n' for i in range(11))}],
@@ -193,7 +200,8 @@ TREES = {
     "listed_source": [
         {"base/a.cpp": "", "base/CMakeLists.txt": "target_sources(x PRIVATE ba.cpp)"}],
     "readme": [{"base/a.cpp": "", "base/README.md": None}, {"base/README.md": "line\n" * 41},
-               {"README.md": "line\n" * 201}],
+               {"README.md": "line\n" * 201},
+               {"features/marks/load.cpp": "", "features/marks/README.md": None}],
     "invariant_line": [
         {"base/a.hpp": HEADER + "//   I1  Others still\n//   count. I2  It has an order.\n"},
         {"base/a.hpp": HEADER + "//   I1  It is bounded. I2  It has an order.\n"},

@@ -1,18 +1,18 @@
 #include "node/services/tokens/call_rights.hpp"
 
-#include "features/asking/calls.hpp"
-#include "features/causes/calls.hpp"
-#include "features/claims/calls.hpp"
-#include "features/consults/calls.hpp"
-#include "features/derived/calls.hpp"
-#include "features/ladder/calls.hpp"
-#include "features/marks/calls.hpp"
-#include "features/output/calls.hpp"
-#include "features/overview/calls.hpp"
-#include "features/questions/calls.hpp"
-#include "features/scan/calls.hpp"
-#include "features/schedules/calls.hpp"
-#include "features/search/calls.hpp"
+#include "features/asking/rights.hpp"
+#include "features/causes/rights.hpp"
+#include "features/claims/rights.hpp"
+#include "features/consults/rights.hpp"
+#include "features/derived/rights.hpp"
+#include "features/ladder/rights.hpp"
+#include "features/marks/rights.hpp"
+#include "features/output/rights.hpp"
+#include "features/overview/rights.hpp"
+#include "features/questions/rights.hpp"
+#include "features/scan/rights.hpp"
+#include "features/schedules/rights.hpp"
+#include "features/search/rights.hpp"
 #include "node/calls/agreement.hpp"
 #include "node/calls/builds.hpp"
 #include "node/calls/contracts.hpp"
@@ -34,7 +34,7 @@
 #include "node/services/agreement/lock_ids.hpp"
 #include "node/services/tokens/call_check.hpp"
 #include "node/services/tokens/console_rights.hpp"
-#include "node/services/tokens/response_rights.hpp"
+#include "node/services/tokens/rights_table.hpp"
 #include "node/services/tokens/state_rights.hpp"
 #include "node/services/tokens/wait_rights.hpp"
 
@@ -42,9 +42,8 @@
 #include <utility>
 
 namespace starling::node {
-namespace {
 
-using Presented = Handle::Kind;
+// The rules are in no unnamed namespace, where the templates of rights_table.hpp would miss them.
 
 // ---- registers, leases and locks
 
@@ -112,28 +111,7 @@ void token_rule(CallCheck& check, ActEndAsk& ask) {
     present_lease_session(check, "act/" + ask.key, lock_session(ask.id), ask.end.timeout);
 }
 
-void present_claim(CallCheck& check, const std::string& id) {
-    if (!id.empty()) check.presents({Presented::lease, Claim{id}.lease()});
-}
-
-template <AnyOfAsks<ClaimAsk, ClaimAddAsk> Ask>
-void token_rule(CallCheck& check, Ask& ask) {
-    check.needs(scope::work);
-    check.acts_as(ask.wish.agent);
-    present_claim(check, ask.wish.id);
-    present_claim(check, ask.wish.under);  // a nested claim may overlap its parent
-}
-
-void token_rule(CallCheck& check, ClaimEndAsk& ask) {
-    check.needs(scope::work);
-    present_claim(check, ask.id);
-}
-
-// ---- decisions, questions and limits
-
-bool is_hex_name(std::string_view name, std::size_t digits) {
-    return name.size() == digits && from_hex(name).has_value();
-}
+// ---- decisions and limits
 
 void token_rule(CallCheck& check, DecideVoteAsk& ask) {
     check.needs(scope::work);
@@ -150,44 +128,12 @@ void token_rule(CallCheck& check, VoteAsk& ask) {
     on_behalf(check, DecideProposeAsk{{id}});
 }
 
-void token_rule(CallCheck& check, QuestionOpenAsk& ask) {
-    check.needs(scope::work);
-    check_question(check, ask.request);
-    // The node would take such a question for its own, and resolve the conflict by its answer.
-    constexpr std::string_view of_conflict = "conflict/";
-    const std::string_view id = ask.request.id;
-    if (id.starts_with(of_conflict) && is_hex_name(id.substr(of_conflict.size()), 12)) {
-        check.needs(scope::admin, "the id of a conflict's question");
-    }
-}
-
-template <AnyOfAsks<QuestionFindAsk, QuestionWaitAsk> Ask>
-void token_rule(CallCheck& check, Ask& /*ask*/) {
-    check.needs(scope::read | scope::work);
-}
-
-void token_rule(CallCheck& check, QuestionListAsk& /*ask*/) {
-    check.needs(scope::read);
-}
-
-// An agent that may ask for an approval must not be able to give it.
-void token_rule(CallCheck& check, QuestionAnswerAsk& ask) {
-    check.writes(question_scope_prefix);
-    check.acts_as(ask.reply.agent);
-}
-
-void token_rule(CallCheck& check, QuestionWithdrawAsk& ask) {
-    check.needs(scope::work);
-    check.acts_as(ask.agent);
-    check.presents({Presented::question, ask.id});
-}
-
 void token_rule(CallCheck& check, ReserveAsk& ask) {
     check.needs(scope::work);
     check.acts_as(ask.options.agent);
 }
 
-// ---- tasks, consultations and features
+// ---- tasks
 
 void token_rule(CallCheck& check, AgentAttachAsk& ask) {
     check.acts_as(ask.agent);
@@ -206,20 +152,12 @@ void token_rule(CallCheck& check, Ask& ask) {
     }
 }
 
-template <AnyOfAsks<OneAnswerAsk, AllAnswersAsk> Ask>
-void token_rule(CallCheck& check, Ask& ask) {
-    check.needs(scope::work);
-    check.acts_as(ask.options.agent);
-    check.presents({Presented::running_task, ask.options.parent});
-}
-
 void token_rule(CallCheck& check, TaskCancelAsk& ask) {
     check.needs(scope::work);
     check.presents({Presented::offered_task, ask.task});
 }
 
-template <AnyOfAsks<TaskServeAsk, ConsultServeAsk> Ask>
-void token_rule(CallCheck& check, Ask& ask) {
+void token_rule(CallCheck& check, TaskServeAsk& ask) {
     check.needs(scope::work);
     check.acts_as(ask.options.agent);
     check.begins_session(ask.options.session);
@@ -239,12 +177,6 @@ template <AnyOfAsks<StepRecordAsk, TaskSaveAsk, WaitsAwaitAsk, CallsAdmitAsk, Us
 void token_rule(CallCheck& check, Ask& ask) {
     check.needs(scope::work);
     check.presents({Presented::award, ask.award.task, ask.award.epoch});
-}
-
-void token_rule(CallCheck& check, EmitAsk& ask) {
-    check.needs(scope::work);
-    for (const Emission& run : ask.runs)
-        check.presents({Presented::award, run.award.task, run.award.epoch});
 }
 
 void token_rule(CallCheck& check, WaitOpenAsk& ask) {
@@ -281,42 +213,9 @@ void token_rule(CallCheck& check, BidAnswersAsk& ask) {
         check.presents({Presented::bid_request, each.request});
 }
 
-template <AnyOfAsks<WorkersDrainAsk, ConsultDrainAsk, FeatureDrainAsk> Ask>
-void token_rule(CallCheck& check, Ask& ask) {
+void token_rule(CallCheck& check, WorkersDrainAsk& ask) {
     check.needs(scope::work);
     check.names_session(ask.session);
-}
-
-void token_rule(CallCheck& check, ConsultAnswerAsk& ask) {
-    check.needs(scope::work);
-    check.presents({Presented::consultation, ask.id});
-}
-
-void token_rule(CallCheck& check, FeatureServeAsk& ask) {
-    check.needs(scope::work);
-    check.acts_as(ask.server.agent);
-    check.begins_session(ask.server.session);
-}
-
-void token_rule(CallCheck& check, FeatureReportAsk& ask) {
-    check.needs(scope::work);
-    check.presents({Presented::computation, ask.computation});
-}
-
-void token_rule(CallCheck& check, FeatureGetAsk& ask) {
-    check.needs(scope::read | scope::work);
-    check.presents({Presented::computation, ask.query.parent});
-}
-
-// A schedule goes on offering tasks after its token has expired, so `work` is not enough.
-void token_rule(CallCheck& check, ScheduleSetAsk& ask) {
-    check.acts_as(ask.spec.agent);
-    check.writes(std::string(schedule_prefix) + ask.spec.name);
-}
-
-template <AnyOfAsks<SchedulePauseAsk, ScheduleRunAsk, ScheduleRemoveAsk> Ask>
-void token_rule(CallCheck& check, Ask& ask) {
-    check.writes(std::string(schedule_prefix) + ask.name);
 }
 
 // ---- events and messages
@@ -388,97 +287,54 @@ void token_rule(CallCheck& check, MailReadAsk& ask) {
     check.acts_as(ask.name.to);
 }
 
-// ---- causes
-
-// A story crosses prefixes, and shows the author of a live key.
-void token_rule(CallCheck& check, WhyAsk& ask) {
-    check.needs(scope::read);
-    check.reads(ask.query.thing);
-}
-
-void token_rule(CallCheck& check, TraceBeginAsk& ask) {
-    check.needs(scope::write | scope::work | scope::events);
-    check.acts_as(ask.start.agent);
-}
-
 // ---- the table
-
-struct RightsRow {
-    std::uint16_t number = 0;
-    Scopes scopes = 0;  // all that a call without `apply` needs
-    Result<CheckedCall> (*apply)(CallCheck& check, Decoder& decoder, ByteView request) = nullptr;
-};
-
-Result<CheckedCall> undecodable_call() {
-    return failure(ErrorCode::invalid, "call_malformed", "the node cannot decode the request",
-                   "use a client of the same version as the node");
-}
-
-template <class Ask>
-Result<CheckedCall> apply_token_rule(CallCheck& check, Decoder& decoder, ByteView request) {
-    auto ask = request_from<Ask>(decoder, request);
-    if (!ask) return undecodable_call();
-    token_rule(check, *ask);
-    auto checked = check.result(request_bytes(*ask));
-    if (checked && !check.is_admin()) checked->filter = response_filter_of(*ask);
-    return checked;
-}
-
-template <class... Asks>
-void add_ruled(std::vector<RightsRow>& rows) {
-    (rows.push_back({Asks::call.number, 0, apply_token_rule<Asks>}), ...);
-}
-
-template <class... Asks>
-void add_scoped(std::vector<RightsRow>& rows, Scopes scopes) {
-    (rows.push_back({Asks::call.number, scopes}), ...);
-}
 
 std::vector<RightsRow> all_rights_rows() {
     std::vector<RightsRow> rows;
     add_scoped<StatusAsk, ReadyAsk, MembersAsk, ContractFindAsk, ContractListAsk>(rows, scope::any);
-    add_scoped<MemberEventsAsk, TaskListAsk, DeadLetterListAsk, DeadLetterShowAsk, DecideListAsk,
-               FeatureValuesAsk>(rows, scope::read);
-    add_scoped<AgentsAsk, TaskShowAsk, TaskWatchAsk, ClaimListAsk, DecideShowAsk, FeatureListAsk,
-               LimitShowAsk, LimitListAsk>(rows, scope::read | scope::work);
+    add_scoped<MemberEventsAsk, TaskListAsk, DeadLetterListAsk, DeadLetterShowAsk, DecideListAsk>(
+        rows, scope::read);
+    add_scoped<AgentsAsk, TaskShowAsk, TaskWatchAsk, DecideShowAsk, LimitShowAsk, LimitListAsk>(
+        rows, scope::read | scope::work);
     add_scoped<TaskSearchAsk, TaskStepAsk, TaskReplayAsk, FindAsk>(rows, scope::read);
-    add_ruled<PrefixesAsk, KeyRuleAsk, SearchAsk, GetManyAsk, EmitAsk>(rows);
-    add_ruled<MarkAddAsk, MarkListAsk, TaskLocksAsk>(rows);
-    add_scoped<CauseMapAsk, AuditAsk>(rows, scope::read);
-    add_ruled<ScanAsk, WhyAsk, TraceBeginAsk>(rows);
-    add_scoped<ScheduleListAsk>(rows, scope::read);
-    add_scoped<ScheduleFindAsk, OutputAsk, TaskCostAsk>(rows, scope::read | scope::work);
-    add_ruled<ScheduleSetAsk, SchedulePauseAsk, ScheduleRunAsk, ScheduleRemoveAsk>(rows);
+    add_ruled<PrefixesAsk, KeyRuleAsk, GetManyAsk>(rows);
+    add_ruled<TaskLocksAsk>(rows);
+    add_scoped<TaskCostAsk>(rows, scope::read | scope::work);
     add_scoped<SettleAsk>(rows, scope::work);
     add_scoped<DiagnoseAsk, UpgradeStatusAsk>(rows, scope::read | scope::metrics);
     add_scoped<MetricsAsk>(rows, scope::metrics);
-    add_scoped<OverviewAsk, FeedAsk>(rows, scope::read);
     add_scoped<GroupsAsk>(rows, scope::read | scope::events | scope::metrics);
     add_scoped<DeadEventsAsk>(rows, scope::read | scope::events);
-    add_ruled<GetAsk, LatestAsk, HistoryAsk, ListAsk, WatchAsk, ContestsAsk, EscalationsAsk,
-              WriteAsk, ConflictResolveAsk, PolicyCheckAsk, ContractPushAsk>(rows);
+    add_ruled<GetAsk, LatestAsk, HistoryAsk, ListAsk, WatchAsk, ContestsAsk, WriteAsk,
+              PolicyCheckAsk, ContractPushAsk>(rows);
     add_ruled<RegisterGetAsk, RegisterWatchAsk, RegisterCasAsk, RegisterSettleAsk, RegisterListAsk,
               LeaseListAsk, LeaseShowAsk, LeaseWatchAsk, LeaseAcquireAsk, LeaseHoldAsk,
-              LeaseRenewAsk, LeaseReleaseAsk, ActAsk, ActEndAsk, ClaimAsk, ClaimAddAsk,
-              ClaimEndAsk>(rows);
-    add_ruled<DecideProposeAsk, DecideVoteAsk, VoteAsk, QuestionOpenAsk, QuestionAnswerAsk,
-              QuestionWithdrawAsk, QuestionFindAsk, QuestionWaitAsk, QuestionListAsk, ReserveAsk>(
-        rows);
-    add_ruled<AgentAttachAsk, TaskOfferAsk, BidsAsk, OneAnswerAsk, AllAnswersAsk, TaskCancelAsk,
-              TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk, TaskDeclineAsk,
-              TaskHandBackAsk, BidAnswerAsk, BidAnswersAsk, WorkersDrainAsk>(rows);
+              LeaseRenewAsk, LeaseReleaseAsk, ActAsk, ActEndAsk>(rows);
+    add_ruled<DecideProposeAsk, DecideVoteAsk, VoteAsk, ReserveAsk>(rows);
+    add_ruled<AgentAttachAsk, TaskOfferAsk, BidsAsk, TaskCancelAsk, TaskServeAsk, TaskFinishAsk,
+              TaskFailAsk, TaskProgressAsk, TaskDeclineAsk, TaskHandBackAsk, BidAnswerAsk,
+              BidAnswersAsk, WorkersDrainAsk>(rows);
     add_ruled<StepRecordAsk, TaskSaveAsk, WaitOpenAsk, WaitsAwaitAsk, TaskSuspendAsk, CallsBeginAsk,
               CallsAdmitAsk, UsageReportAsk, TaskChargeAsk, StoppedSettleAsk>(rows);
     add_ruled<TaskFailAndPauseAsk, PermitYieldAsk, SkillPauseAsk>(rows);
     add_scoped<SkillPausesAsk, StrandedTasksAsk>(rows, scope::read | scope::work);
-    add_ruled<ConsultServeAsk, ConsultAnswerAsk, ConsultDrainAsk, FeatureServeAsk, FeatureReportAsk,
-              FeatureGetAsk, FeatureDrainAsk>(rows);
     add_ruled<EventsAsk, GroupServeAsk, GroupReportAsk, GroupDrainAsk, MailSendAsk, MailFindAsk,
               MailListAsk, MailReceiveAsk, MailReportAsk, MailReadAsk>(rows);
+    add_ask_rights(rows);
+    add_cause_rights(rows);
+    add_claim_rights(rows);
+    add_consult_rights(rows);
+    add_feature_rights(rows);
+    add_conflict_rights(rows);
+    add_mark_rights(rows);
+    add_output_rights(rows);
+    add_overview_rights(rows);
+    add_question_rights(rows);
+    add_scan_rights(rows);
+    add_schedule_rights(rows);
+    add_search_rights(rows);
     return rows;
 }
-
-}  // namespace
 
 Result<CheckedCall> check_call(const TokenInfo& token, Decoder& decoder, ByteView request) {
     static const std::vector<RightsRow> rows = all_rights_rows();

@@ -7,7 +7,7 @@
 // services know its owner, so node/core/token_requests.cpp checks the handles.
 //
 // Invariants:
-//   I1  A call without a rule here needs the scope admin.
+//   I1  A call without a row (rights_table.hpp) needs the scope admin.
 //   I2  A field that names the acting agent is empty or the token's agent, and becomes the latter.
 //       This also holds for an admin token.
 //   I3  A session gets a suffix that depends on the agent, so no token can name another's session.

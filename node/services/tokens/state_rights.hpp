@@ -3,10 +3,6 @@
 // Not thread safe.
 #pragma once
 
-#include "features/ladder/calls.hpp"
-#include "features/marks/calls.hpp"
-#include "features/scan/calls.hpp"
-#include "features/search/calls.hpp"
 #include "node/calls/agreement.hpp"
 #include "node/calls/contracts.hpp"
 #include "node/calls/listings.hpp"
@@ -29,7 +25,7 @@ void token_rule(CallCheck& check, Ask& ask) {
     check.reads(ask.key);
 }
 
-template <AnyOfAsks<ListAsk, WatchAsk, ContestsAsk, MarkListAsk, SearchAsk, ScanAsk> Ask>
+template <AnyOfAsks<ListAsk, WatchAsk, ContestsAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.reads(ask.prefix);
 }
@@ -45,10 +41,6 @@ inline void token_rule(CallCheck& check, PrefixesAsk& ask) {
 
 inline void token_rule(CallCheck& check, KeyRuleAsk& /*ask*/) {
     check.reads(policy_scope_prefix);
-}
-
-inline void token_rule(CallCheck& check, EscalationsAsk& ask) {
-    check.reads(ask.query.key.empty() ? ask.query.prefix : ask.query.key);
 }
 
 inline void token_rule(CallCheck& check, WriteAsk& ask) {
@@ -71,15 +63,6 @@ inline void token_rule(CallCheck& check, WriteAsk& ask) {
 inline void token_rule(CallCheck& check, DecideProposeAsk& ask) {
     check.writes(ask.proposal.name);
     check.writes_lease(ask.proposal.name);
-}
-
-inline void token_rule(CallCheck& check, MarkAddAsk& ask) {
-    check.writes(ask.key);
-}
-
-inline void token_rule(CallCheck& check, ConflictResolveAsk& ask) {
-    check.writes(ask.key);
-    check.acts_as(ask.choice.agent);
 }
 
 inline void token_rule(CallCheck& check, PolicyCheckAsk& ask) {

@@ -1,5 +1,5 @@
-// The JSON Schemas of the responses, read from schemas.txt in this folder. They
-// are text, which the build embeds, so that they cost no compile time.
+// The JSON Schemas of the responses, read from schemas.txt in this folder and in those of the
+// features. They are text, which the build embeds, so that they cost no compile time.
 //
 // A line of schemas.txt is NAME TYPE DESCRIPTION. Lines with an indent of two are the members of
 // the definition above them, and a line with an indent of four continues the previous line.
