@@ -1,5 +1,5 @@
-// The table `state`. It reads packed pages (features/scan/calls.hpp), and requests the next page while
-// SQLite works on the present one.
+// The table `state`. It reads packed pages (features/scan/calls.hpp), and requests the next page
+// while SQLite works on the present one.
 #include "features/scan/calls.hpp"
 #include "server/sql/stored_json.hpp"
 #include "server/sql/table.hpp"

@@ -11,7 +11,7 @@ sys.path.insert(0, str(SOURCE / "tests"))
 from tidy_source import LITERAL, strip_comments  # noqa: E402  (the path above)
 
 LIBRARY = ["base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "journal", "sim",
-           "features/*/service"]
+           *(f"features/*/{part}" for part in ("calls", "client", "service", "rights", "load"))]
 COMMENT = re.compile(r"(?:^[ ]*//.*\n)+|//.*", re.M)
 # These patterns match the code before an error name that is compared or returned.
 COMPARED = re.compile(r"[=!]=\s*$")
@@ -49,9 +49,10 @@ def strings_in_python(text):
 
 
 def quoted_in(folders, names, unless_after):
-    """The names that are whole string literals in the code of these folders."""
+    """The names that are whole string literals in these folders, or in files of these stems."""
     missing = set(names)
-    for path in (path for folder in folders for path in SOURCE.glob(f"{folder}/**/*")):
+    patterns = [folder + ending for folder in folders for ending in ("/**/*", ".?pp")]
+    for path in (path for pattern in patterns for path in SOURCE.glob(pattern)):
         if path.suffix not in {".cpp", ".hpp", ".py"} or path.name == Path(__file__).name:
             continue
         text = path.read_text()

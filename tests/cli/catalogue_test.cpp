@@ -79,7 +79,7 @@ Pairs pairs_in(const std::string& text) {
 std::map<Pair, std::string> pairs_in_tree(const fs::path& root) {
     std::map<Pair, std::string> pairs;
     for (const char* folder : {"base", "include", "crdt", "gossip", "quorum", "auction", "node",
-                               "runtime", "journal", "sim", "server", "cli"}) {
+                               "features", "runtime", "journal", "sim", "server", "cli"}) {
         for (const auto& entry : fs::recursive_directory_iterator(root / folder)) {
             const std::string kind = entry.path().extension();
             if (kind != ".cpp" && kind != ".hpp") continue;

@@ -66,7 +66,7 @@ TEST_CASE("every variable that the sources name is explained", "[cli][help]") {
     REQUIRE(root);
     const std::regex quoted("\"(STARLING_[A-Z]+(?:_[A-Z]+)*)");
     std::vector<std::filesystem::directory_entry> entries;
-    for (const char* folder : {"/cli", "/server"}) {
+    for (const char* folder : {"/cli", "/server", "/features"}) {
         const std::filesystem::recursive_directory_iterator files(*root + folder);
         entries.insert(entries.end(), begin(files), end(files));
     }

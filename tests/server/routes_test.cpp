@@ -56,9 +56,15 @@ std::set<std::string> possible_fields() {
     }
     const auto root = environment_value("STARLING_SOURCE_DIR");
     REQUIRE(root);
-    for (const auto& entry : std::filesystem::recursive_directory_iterator(*root + "/server")) {
-        const std::string folder = *entry.path().lexically_relative(*root + "/server").begin();
-        if (entry.is_directory() || (folder != "routes" && folder != "tools")) continue;
+    std::vector<std::filesystem::directory_entry> entries;
+    for (const char* folder : {"/server", "/features"}) {
+        const std::filesystem::recursive_directory_iterator files(*root + folder);
+        entries.insert(entries.end(), begin(files), end(files));
+    }
+    const std::regex of_handlers("^(server|features/[a-z_]+)/(routes|tools)[./]");
+    for (const auto& entry : entries) {
+        const std::string path = entry.path().lexically_relative(*root);
+        if (entry.is_directory() || !std::regex_search(path, of_handlers)) continue;
         const auto text = read_text(entry.path());
         REQUIRE(text);
         for (auto each = std::sregex_iterator(text->begin(), text->end(), quoted);
