@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <regex>
 #include <set>
+#include <vector>
 
 namespace starling::cli::routes_test {
 namespace {
