@@ -12,7 +12,7 @@
 namespace starling::node {
 namespace {
 
-constexpr Duration write_rest = std::chrono::milliseconds{200};  // after one that failed
+constexpr Duration write_rest = std::chrono::milliseconds{200};  // after a failure or a removal
 constexpr Duration handover_awaited = std::chrono::seconds{1};   // I3
 constexpr Duration commit_overdue = std::chrono::seconds{1};     // I4
 
@@ -249,12 +249,18 @@ void GroupShare::tend_members(const Turn& turn) {
         if (has_room && !difference(next, options)) next.members.push_back(member);
     }
     if (next.members == before) return;
+    // A consumer that only seems gone lists itself again at once. Without a rest after its removal,
+    // the two nodes would undo each other's writes as fast as the network allows.
+    const bool removes_peer = std::ranges::any_of(before, [&](const GroupMember& member) {
+        return member.node != context_.self && is_gone(member);
+    });
     writing_ = true;
     context_.calls.ask(
         group_write_ask({group_key(name_), value_of_record(next), version_}, context_.gossip),
-        [this, expected = version_](const Result<Written>& written, const Turn& later) {
+        [this, removes_peer, expected = version_](const Result<Written>& written,
+                                                  const Turn& later) {
             writing_ = false;
-            if (written || is_superseded(written, expected, version_)) return;
+            if (written ? !removes_peer : is_superseded(written, expected, version_)) return;
             rests_ = later.now.boot_time + write_rest;
         });
 }
