@@ -285,7 +285,8 @@ std::uint32_t MembershipCheck::judges(std::uint32_t observer, Duration now) cons
     for (std::uint32_t host = 0; host < history_.hosts(); ++host) {
         const bool fit = !history_.is_down(host) && !history_.was_out(host, lately) &&
                          !history_.was_cut(host, lately) && !history_.was_strained(host, lately) &&
-                         !history_.lacked_path(observer, host, lately);
+                         !history_.lacked_path(observer, host, lately) &&
+                         !history_.is_split_by_graph(host, lately);
         count += fit ? 1U : 0U;
     }
     return count;
