@@ -122,8 +122,9 @@ TEST_CASE("a step needs a write before it begins only after an urgent choice", "
     CHECK(mesh.rows(0, Table::task_steps) == 2);
     mesh.cut_off_log();
     mesh.send("=b +c");
-    RunChoices urgent = mesh.chose(GENERATE("!c +d", "~c +d", "=c +d"));
+    RunChoices urgent = mesh.chose(GENERATE("!c +d", "~c +d", "=c +d", "+d"));
     urgent.choices[0].concurrent = urgent.choices[0].how == ChoiceKind::got;
+    if (urgent.choices.size() == 1) urgent.choices[0].value = Map{{"unprompted", true}};
     const CallId call = mesh.call(3, CallsBeginAsk{mesh.task.award, {"d"}, {}, urgent});
     const CallId awaiting = mesh.call(3, WaitsAwaitAsk{mesh.task.award, {"a"}, {}, urgent});
     mesh.run(500ms);

@@ -29,7 +29,9 @@ std::optional<Error> fault_in_choice(const TaskChoice& choice) {
 }
 
 bool is_urgent(const TaskChoice& choice) {
-    return choice.how == ChoiceKind::got ? choice.concurrent : choice.how != ChoiceKind::began;
+    // Only such a call shows that an open wait has lost a race to the handler's own timer or I/O.
+    if (choice.how == ChoiceKind::began) return !choice.value["unprompted"].is_null();
+    return choice.how != ChoiceKind::got || choice.concurrent;
 }
 
 // The note takes the number before the failure, so that it uses none of the client's.
