@@ -90,6 +90,13 @@ HandleVerdict ballot_verdict(const std::string& agent, const Decision& decision)
     return foreign_to_token(agent, "every vote in the decision '" + decision.name + "'");
 }
 
+// A task that has ended may have lost its owner, and nothing can wake it.
+HandleVerdict owned_task_verdict(const std::string& agent, const TaskInfo& task) {
+    if (task.state == TaskState::done || task.state == TaskState::cancelled) return std::nullopt;
+    if (task.owner && task.owner->agent == agent) return std::nullopt;
+    return foreign_to_token(agent, "the task " + task.id);
+}
+
 // Returns false if this node knows the owner of such a handle without a lookup.
 bool begin_owner_lookup(const std::shared_ptr<TokenCall>& pending, const Handle& handle) {
     const std::string& agent = pending->rights->agent;
@@ -99,6 +106,9 @@ bool begin_owner_lookup(const std::shared_ptr<TokenCall>& pending, const Handle&
         look_up_owner(pending, TaskShowAsk{handle.id}, [agent](const TaskInfo& task) {
             return owner_verdict(agent, &task.agent, "the task " + task.id);
         });
+    } else if (kind == Handle::Kind::owned_task) {
+        look_up_owner(pending, TaskShowAsk{handle.id},
+                      [agent](const TaskInfo& task) { return owned_task_verdict(agent, task); });
     } else if (kind == Handle::Kind::question) {
         look_up_owner(pending, QuestionFindAsk{handle.id}, [agent](const HumanQuestion& asked) {
             return owner_verdict(agent, &asked.agent, "the question " + asked.id);

@@ -263,7 +263,8 @@ void add_changes(CallTable& table) {
                 ScheduleRunAsk{"daily"}, ScheduleRemoveAsk{"daily"});
     table.allow(console, TaskCancelAsk{"running", ""}, DeadLetterRequeueAsk{"dead"},
                 GraphRequeueAsk{"dead"}, TaskWakeAsk{"running"}, TasksAcceptAsk{{"running"}},
-                GroupResetAsk{"g"}, GroupRequeueAsk{"g"}, DeadEventAsk{"g", "1"});
+                GroupResetAsk{"g"}, GroupRequeueAsk{"g"}, DeadEventAsk{"g", "1"},
+                TaskWakeAsk{.skill = "work"});
 }
 
 bool has_text(const std::vector<Bytes>& responses, const std::string& text) {
@@ -362,6 +363,27 @@ TEST_CASE("a token's ask cancels its own task, but not that of another agent", "
     mesh.finish(mesh.next(quick));
     mesh.run(100ms);
     CHECK((mesh.show(running.award.task, 0).state == TaskState::cancelled) == (owner == "vendor"));
+}
+
+TEST_CASE("a worker's token wakes its own task, but not that of another agent", "[tokens]") {
+    TokenMesh mesh(1, "work");
+    const std::string owner = GENERATE("shop", "vendor");
+    WorkerOptions options({"work"}, 1, owner, owner);
+    options.build = "a";
+    Worker own{0, mesh.call(0, TaskServeAsk{options})};
+    const Run first = mesh.begin(own, order("job", "shop"));
+    const RunChoices began{{{0, ChoiceKind::began, "go", TaskStepKind::event}}};
+    const TaskSuspendAsk suspend{first.award, {}, TaskWait::event("go", {"go"}, "job"), began};
+    REQUIRE(must(mesh.reply(0, suspend)).counts);
+    mesh.run(100ms);
+    const CallId wake = mesh.as_vendor(request_bytes(TaskWakeAsk{"job"}));
+    const auto second = mesh.next_within(own, 2s);
+    CHECK(second.has_value() == (owner == "vendor"));
+    CHECK(has_text(mesh.answers(wake), "agent_mismatch") == (owner == "shop"));
+    if (!second) return;
+    mesh.finish(*second);
+    REQUIRE(mesh.end_of("job", 0).state == TaskState::done);
+    CHECK(must(mesh.vendor(TaskWakeAsk{"job"})).tasks.empty());
 }
 
 }  // namespace

@@ -264,6 +264,11 @@ void token_rule(CallCheck& check, TaskSuspendAsk& ask) {
     if (ask.wait) check_wait(check, *ask.wait);
 }
 
+void token_rule(CallCheck& check, TaskWakeAsk& ask) {
+    check.needs(ask.task ? scope::work : scope::admin);
+    check.presents({Presented::owned_task, ask.task.value_or("")});
+}
+
 void token_rule(CallCheck& check, SkillPauseAsk& ask) {
     check.needs(scope::admin);
     check.acts_as(ask.options.agent);
@@ -468,7 +473,7 @@ std::vector<RightsRow> all_rights_rows() {
               TaskHandBackAsk, BidAnswerAsk, BidAnswersAsk, WorkersDrainAsk>(rows);
     add_ruled<StepRecordAsk, TaskSaveAsk, WaitOpenAsk, WaitsAwaitAsk, TaskSuspendAsk, CallsBeginAsk,
               CallsAdmitAsk, UsageReportAsk, TaskChargeAsk, StoppedSettleAsk>(rows);
-    add_ruled<TaskFailAndPauseAsk, PermitYieldAsk, SkillPauseAsk>(rows);
+    add_ruled<TaskFailAndPauseAsk, PermitYieldAsk, SkillPauseAsk, TaskWakeAsk>(rows);
     add_scoped<SkillPausesAsk, StrandedTasksAsk>(rows, scope::read | scope::work);
     add_ruled<ConsultServeAsk, ConsultAnswerAsk, ConsultDrainAsk, FeatureServeAsk, FeatureReportAsk,
               FeatureGetAsk, FeatureDrainAsk>(rows);

@@ -45,6 +45,7 @@ struct Handle {
         lease_fence,    // its holder with the fencing token `fence`
         lease_session,  // its holder with the session `detail`
         offered_task,
+        owned_task,  // the agent that last recorded for it
         question,
         message,  // to the agent `detail`, if that is not empty
         ballot,   // in the decision `id`

@@ -389,7 +389,7 @@ const std::vector<Route> step_route_table{
      Answer::late},
     {"POST",
      "/v1/tasks/{task}/wake",
-     needs(scope::admin),
+     needs(scope::work),
      "WokenTasks It lists no task if this one is not suspended.",
      "runs the handler of a suspended task again, although none of its waits has ended",
      post_task_wake,
