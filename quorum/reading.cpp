@@ -12,8 +12,12 @@ void Reading::ask(const Desk& desk, std::uint64_t sequence, Moment now, Effects&
     const Duration patience = Desk::patience(desk.reads, asked_);
     again_ = now.boot_time + (STARLING_BUGGIFY(reader_asks_again_early) ? patience / 8 : patience);
     ++asked_;
-    out.send_all(desk.electorate.seated(),
-                 Read{name_, desk.boot, sequence, desk.electorate.epoch()});
+    std::vector<NodeId> silent;  // any other voter would send the whole value again
+    const std::span<const Seat> seats = desk.electorate.seats();
+    for (std::size_t i = 0; i < seats.size(); ++i) {
+        if (!seats[i].is_vacant() && !heard_.has(i)) silent.push_back(seats[i].voter.node);
+    }
+    out.send_all(silent, Read{name_, desk.boot, sequence, desk.electorate.epoch()});
 }
 
 VoteCounted Reading::on_read_ok(const NodeId& from, const ReadOk& message, Desk& desk, Moment now) {

@@ -6,7 +6,9 @@
 
 #include <catch2/catch.hpp>
 
+#include <array>
 #include <limits>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -369,6 +371,62 @@ TEST_CASE("the latest value is that of the majority, whatever copies came", "[no
     mesh.kill(0);
     mesh.kill(2);
     CHECK(mesh.ask<EntryPage>(1, latest).error().name == "no_quorum");
+}
+
+// The links of node 2 are slow, and all nodes count their requests to read.
+struct SlowMesh : Mesh {
+    explicit SlowMesh(Duration one_way) {
+        delays = [this, one_way](std::size_t from, std::size_t to, Kind kind) -> Duration {
+            if ((from == 2) == (to == 2)) return {};
+            return one_way + (kind == slowest ? 2s : 0s);
+        };
+        run(10s);
+        drops = [this](std::size_t, std::size_t to, Kind kind) {
+            reads.at(to) += kind == Kind::read ? 1U : 0U;
+            return false;
+        };
+    }
+
+    std::optional<Kind> slowest;
+    std::array<std::size_t, 3> reads{};  // by receiver
+};
+
+TEST_CASE("voters do not read a long value whose replica is on a slow link", "[node][strict]") {
+    SlowMesh mesh(75ms);
+    mesh.slowest = Kind::batches;
+    const Value value(std::string(3000, 'x'));
+    REQUIRE(mesh.write(2, WriteStep::set("stock/a", value)));
+    mesh.run(6s);
+    CHECK(mesh.reads.at(2) == 0);
+    CHECK(mesh.value(0, "stock/a") == value);
+
+    mesh.starved = {0, 1};
+    const Value next(std::string(3000, 'y'));
+    REQUIRE(mesh.write(2, WriteStep::set("stock/a", next)));
+    mesh.kill(2);
+    mesh.starved.clear();
+    mesh.run(6s);
+    CHECK(mesh.value(0, "stock/a") == next);
+}
+
+TEST_CASE("a voter does not read a key while its own write is in flight", "[node][strict]") {
+    SlowMesh mesh(1ms);
+    mesh.slowest = Kind::accepted;
+    std::size_t reads = 0;
+    mesh.drops = [&](std::size_t from, std::size_t, Kind kind) {
+        reads += from == 2 && kind == Kind::read ? 1U : 0U;
+        return from != 2 && kind == Kind::read;  // the other voters would finish the write
+    };
+    REQUIRE(mesh.write(2, WriteStep::set("stock/a", 5)));
+    CHECK(reads == 0);
+}
+
+TEST_CASE("a read is repeated only to the voters that have not responded", "[node][strict]") {
+    SlowMesh mesh(1ms);
+    mesh.slowest = Kind::read_ok;
+    REQUIRE(mesh.ask<EntryPage>(2, LatestAsk{"stock/a", 4s}));
+    CHECK(mesh.reads.at(0) > 1);
+    CHECK(mesh.reads.at(2) == 1);
 }
 
 }  // namespace

@@ -146,7 +146,9 @@ void StateService::on_tick(const Turn& turn) {
     (void)policy(turn);  // the newest counts
     transactions_.on_tick(turn);
     turns_.on_tick(turn);
-    for (AgreedCopy& copy : strict_.on_tick(turn)) write_agreed(std::move(copy), turn);
+    for (AgreedCopy& copy : strict_.on_tick(gossip_.farthest(), turn)) {
+        write_agreed(std::move(copy), turn);
+    }
     for (const auto& [call, key] : strict_.take_readers()) on(call, GetAsk{key, {}}, turn);
     tell_changes(turn);  // a changed copy makes room for the next strict removal
     reclaimer_.on_tick(turn);

@@ -14,6 +14,7 @@
 #include "node/services/state/expiry.hpp"
 #include "node/services/state/state_operations.hpp"
 #include "node/services/state/strict_edits.hpp"
+#include "quorum/names.hpp"
 
 #include <algorithm>
 #include <set>
@@ -57,6 +58,16 @@ bool may_be_void(std::uint64_t copy, std::uint64_t own, const quorum::Registers&
         return copy > acceptor->ceiling() + quorum::floor_leap;
     }
     return own != 0 || copy > acceptor->ceiling();
+}
+
+// On a slow link, the copy of a long value waits behind that value's requests to the other voters.
+// A voter that replaced it too early would send the value over that link up to four more times.
+Duration copy_delay(const std::string& key, const quorum::Registers& registers,
+                    Duration round_trip) {
+    constexpr int round_trips_per_kib = 8;
+    const quorum::Acceptor* acceptor = registers.acceptor();
+    const auto kib = acceptor == nullptr ? 0 : acceptor->bytes_of(quorum::plain_name(key)) / 1024;
+    return std::min(static_cast<std::int64_t>(kib) * round_trips_per_kib * round_trip, look_within);
 }
 
 // A recovery spreads old writes under new versions, all of which are above floor_leap. Readers
@@ -172,8 +183,8 @@ void StrictKeys::on_call_ended(CallId program) {
     std::erase_if(told_, [&](const Told& told) { return told.program == program; });
 }
 
-std::vector<AgreedCopy> StrictKeys::on_tick(const Turn& turn) {
-    look_after_copies(turn);
+std::vector<AgreedCopy> StrictKeys::on_tick(Duration round_trip, const Turn& turn) {
+    look_after_copies(round_trip, turn);
     end_removed(turn);
     spread_for_others(turn);
     take_in_order(turn);
@@ -404,10 +415,11 @@ bool StrictKeys::is_live(const std::string& key, Effects& out) {
 
 // A node can die between the agreement and its copy, and one that was away can bring back a copy of
 // what is removed: then a voter sees to it.
-void StrictKeys::look_after_copies(const Turn& turn) {
+void StrictKeys::look_after_copies(Duration round_trip, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     for (const std::string& name : quorum_.take_accepted()) {
-        if (needs_voters(rules_.policy().storage_of(name))) on_copy(name, now);
+        if (!needs_voters(rules_.policy().storage_of(name))) continue;
+        on_copy(name, now + copy_delay(name, quorum_.registers(), round_trip));
     }
     for (std::size_t looks = 0; looks < looks_per_turn;) {
         const auto name = accepted_.take_due(now);
@@ -422,6 +434,12 @@ void StrictKeys::look_after_copies(const Turn& turn) {
         if (lags && !may_be_void(here, version, quorum_.registers())) continue;
         if (STARLING_MUTANT(151, false, true)) continue;
         ++looks;
+        // A request of this node brings the copy itself, and each response would repeat the value.
+        if (std::ranges::any_of(asked_,
+                                [&](const auto& each) { return each.second.key == *name; })) {
+            on_copy(*name, now);
+            continue;
+        }
         STARLING_PROBE(agreed_copy_looked_for);
         quorum_.look(caller({*name, std::nullopt, {}, here}, look_within, now), turn.now, turn.out);
     }

@@ -6,6 +6,7 @@
 //                └─ agreed at another node (quorum/homes.hpp) ──> its copy comes from there
 //
 //   voter accepted a version ──0.5 s without a copy──> it reads the register, spreads one
+//                              (longer for a long value on a slow link)
 //   removed ──ten minutes──> its empty copies go, too
 //
 // Invariants:
@@ -90,8 +91,8 @@ public:
     // A copy changed here.
     void on_copy(const std::string& key, BootTime now);
 
-    // Copies that are to be written now.
-    [[nodiscard]] std::vector<AgreedCopy> on_tick(const Turn& turn);
+    // Copies that are to be written now. `round_trip` is the longest one to a member.
+    [[nodiscard]] std::vector<AgreedCopy> on_tick(Duration round_trip, const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
 private:
@@ -136,7 +137,7 @@ private:
     void take_looked(const quorum::CallEnded& ended, Asked asked, const Turn& turn);
     void tell(const Turn& turn);
     void spread_for_others(const Turn& turn);
-    void look_after_copies(const Turn& turn);
+    void look_after_copies(Duration round_trip, const Turn& turn);
     void end_removed(const Turn& turn);
     void release_held(const Turn& turn);
     void spread(const quorum::Snapshot& snapshot, Asked asked, const Turn& turn);
