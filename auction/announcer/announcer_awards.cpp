@@ -29,6 +29,15 @@ BootTime lease_end(const Work& work, const Timing& timing, BootTime now) {
     return now + std::max(timing.lease_judged(), work.record.spec.keep_worker);
 }
 
+// An award holds the payload, which a slow link carries in parts of about this size per round
+// trip. The wait does not grow in a mesh whose round trips are too short to stretch the timing.
+Duration award_patience(const Work& work, const Timing& timing) {
+    constexpr std::int64_t part_bytes = 2048;
+    const Duration stretch = std::max(timing.agree_within - Timing{}.agree_within, Duration{});
+    const auto parts = static_cast<std::int64_t>(work.record.spec.payload.size()) / part_bytes;
+    return timing.agree_within / 2 + std::min(parts * stretch, timing.lease);
+}
+
 }  // namespace
 
 void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
@@ -65,7 +74,7 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
     if (awaits_kept_winner(work)) confirm_epoch(work, now.boot_time, out);
     send_award(work, now.boot_time, out);
     work.lease_until = lease_end(work, shared_.timing, now.boot_time);
-    work.act_at = now.boot_time + shared_.timing.agree_within / 2;
+    work.act_at = now.boot_time + award_patience(work, shared_.timing);
     arm(work);
 }
 
@@ -204,7 +213,7 @@ void Announcer::next_award(Work& work, Moment now, Effects& out) {
     } else if (work.repetitions++ == 0 && there && now.boot_time >= work.act_at) {
         STARLING_PROBE(award_sent_again);
         send_award(work, now.boot_time, out);
-        work.act_at = now.boot_time + shared_.timing.agree_within / 2;
+        work.act_at = now.boot_time + award_patience(work, shared_.timing);
         // The winner's node may have to call the bid function again.
         const auto& chosen = work.winner->chosen;
         if (chosen && chosen->basis) work.act_at += bid_time(work.record.spec);

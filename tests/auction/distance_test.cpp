@@ -45,6 +45,22 @@ TEST_CASE("where answers are known to take long, no award is repeated before it 
     CHECK(world.sent[Kind::accept_proposal] == 1);
 }
 
+TEST_CASE("the award of a long payload is not repeated while a slow link carries it",
+          "[auction][distance]") {
+    FarMembers far;
+    World& world = far.world;
+    world.step(ann, [](Auctions& core, Moment, Effects&) { core.on_round_trip(2 * one_way); });
+    TaskSpec spec = quote();
+    spec.payload = bytes_of('"' + std::string(5000, 'x') + '"');
+    const TaskId task = world.offer(ann, spec);
+    REQUIRE(world.run_until([&] { return world.sent[Kind::accept_proposal] == 1; }, 3s));
+    world.set_filter([](std::size_t, std::size_t to, Kind) { return to != ann; });
+    world.run(1500ms);
+    CHECK(world.sent[Kind::accept_proposal] == 1);
+    world.set_filter([](std::size_t, std::size_t, Kind) { return true; });
+    CHECK(world.run_until([&] { return world.outcome(task).has_value(); }, 10s));
+}
+
 TEST_CASE("a silent member delays the news of a finished task by only three round trips",
           "[auction][distance]") {
     FarMembers far;
