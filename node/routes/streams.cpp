@@ -62,7 +62,9 @@ void SendStream::await_all(BootTime now) {
 
 void SendStream::on_path(Duration round_trip, BootTime now) {
     round_trip_ = round_trip;
-    least_.reset();
+    // A full hop delays confirmations, so the router probes and sets the same path again. The next
+    // sample includes this stream's own queue, and as the least one it would enlarge the window.
+    if (least_) least_ = std::max(*least_, round_trip);
     timed_.reset();
     timeouts_ = 0;
     if (!ask_at_) return;

@@ -35,7 +35,11 @@ public:
 
     // Asks for the confirmation of all that was pushed.
     void await_all(BootTime now);
+    // The path is new, or has been probed again. Call forget_path() before a different one.
     void on_path(Duration round_trip, BootTime now);
+
+    void forget_path() { least_.reset(); }
+
     // Returns whether more is confirmed than before.
     bool on_confirmation(const Confirmation& confirmation, BootTime now);
 

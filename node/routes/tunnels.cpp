@@ -63,7 +63,10 @@ void Tunnels::forget(const NodeId& peer) {
 
 void Tunnels::set_way(const NodeId& peer, Way way, BootTime now) {
     Outflow& outflow = outflows_.at(peer);
-    for (SendStream& lane : outflow.lanes) lane.on_path(way.round_trip, now);
+    for (SendStream& lane : outflow.lanes) {
+        if (way.path != outflow.way.path) lane.forget_path();
+        lane.on_path(way.round_trip, now);
+    }
     outflow.way = std::move(way);
     due_ = BootTime{};
 }
