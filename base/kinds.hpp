@@ -220,6 +220,8 @@ inline constexpr auto lanes_of_kinds = [] {
         Kind::conflict, Kind::read, Kind::read_ok, Kind::decision_opened, Kind::seats,
         Kind::edit_asked, Kind::edit_ended, Kind::lease_wanted, Kind::lease_queue, Kind::electorate,
         Kind::routed_votes);
+    // Like a vote, the acknowledgement of a replica is short, and a client waits for it.
+    put(Lane::votes, Kind::copies);
     // Heads follow the batches that they name, so that nobody asks for what is on its way.
     put(Lane::bulk, Kind::batches, Kind::heads, Kind::log_gone, Kind::snapshot, Kind::blob_piece,
         Kind::piece, Kind::events_given, Kind::group_log_given, Kind::steps_copied,

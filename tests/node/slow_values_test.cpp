@@ -1,6 +1,7 @@
 // Large values in a mesh that has a slow link.
 #include "node/links/envelope.hpp"
 #include "node/links/messages.hpp"
+#include "node/routes/streams.hpp"
 #include "tests/node/large_value_mesh.hpp"
 #include "tests/node/route_world.hpp"
 
@@ -60,6 +61,41 @@ TEST_CASE("a routed link tells of its backlog while only its bulk data is held u
     world.run(4s);
     CHECK(std::ranges::count(world.received[{0, 2}], Kind::backlog, &RouteWorld::Message::kind) >
           1);
+}
+
+TEST_CASE("the acknowledgement of a replica overtakes the payload of a task", "[routes]") {
+    RouteWorld world(3);
+    world.byte_rate = 8000;
+    world.run(5s);
+    world.connect_only([](std::size_t lower, std::size_t higher) { return higher == lower + 1; });
+    world.run(15s);
+    world.send(0, 2, Kind::record, Bytes(200'000));
+    world.run(15s);
+    world.send(0, 2, Kind::copies, Bytes(45));
+    world.run(2s);
+    const auto& received = world.received[{0, 2}];
+    CHECK(std::ranges::count(received, Kind::copies, &RouteWorld::Message::kind) == 1);
+    CHECK(std::ranges::count(received, Kind::record, &RouteWorld::Message::kind) == 0);
+}
+
+TEST_CASE("a routed stream queues no more when its path is set again", "[routes]") {
+    const auto most_queued = [](bool sets_path) {
+        routes::SendStream stream;
+        stream.on_path(20ms, {});
+        stream.push(header_bytes({protocol, Kind::blob_piece, LinkId{1}, 0}), Bytes(250'000), true);
+        BootTime now{};
+        std::uint64_t sent = 0;
+        std::uint64_t most = 0;
+        for (std::uint64_t kib = 1; kib < 240; ++kib) {
+            while (const auto segment = stream.next(now)) sent += segment->bytes.size();
+            now += 128ms;  // 64 kbit/s
+            if (kib > 100) most = std::max(most, sent - kib * 1024);
+            if (sets_path && kib > 100 && kib % 20 == 0) stream.on_path(20ms, now);
+            stream.on_confirmation({{}, 0, kib * 1024, 0}, now);
+        }
+        return most;
+    };
+    CHECK(most_queued(true) <= most_queued(false));
 }
 
 }  // namespace
