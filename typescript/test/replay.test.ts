@@ -94,6 +94,19 @@ test("replay accepts an added step without running it, and the task pays once", 
   assert.deepEqual([await countOf("shop.audited"), await countOf("shop.charged")], [1, 1]);
 });
 
+test("an accepted step that leads past the record stops its task before any effect", async (t) => {
+  await begin(t, "gate", { guarded: PAY + WAIT });
+  const guard = 'if (await task.step("fraud", () => true) === true) return task.step("refuse", ' +
+    '() => add("refused", 1));';
+  const file = deploy("gate", { guarded: guard + PAY + WAIT });
+  assert.match((await replay(file, "--accept")).out, /adds {6}"fraud"[^]*accepted 1 task/);
+  startWorker(t, file);
+  await mesh.publish("delivered", null, { subject: "guarded" });
+  const { call, recorded } = await eventually(async () => (await mesh.task("guarded")).diverged);
+  assert.deepEqual([call, recorded[0]], ["refuse", "pay"]);
+  assert.deepEqual([await countOf("gate.refused"), await countOf("gate.charged")], [0, 1]);
+});
+
 test("replay accepts no rename, and prints the command that continues the task", async (t) => {
   await begin(t, "bank", { transfer: PAY + WAIT });
   const file = deploy("bank", { transfer: CHARGE + WAIT });

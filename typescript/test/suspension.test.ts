@@ -173,7 +173,7 @@ test("a draining worker hands a waiting task over, so that its timer starts agai
   assert.equal(await mesh.result(id, { timeout: "60s" }), "fired");
 });
 
-test("a worker that may not wake a task says so, and suspends no other one early", async (t) => {
+test("a worker with the scope work wakes its own task", async (t) => {
   const words = ["token", "create", "--agent", "narrow", "--allow", "work,read", "--json"];
   const url = JSON.parse(await nodes.cli(0, ...words)).url.replace(/@[^?]*/, `@${nodes.apis[0]}`);
   const [agent, timer] = [agentAt(t, nodes.address(), "narrow", { node: undefined, url }), gate()];
@@ -183,10 +183,7 @@ test("a worker that may not wake a task says so, and suspends no other one early
   const { id } = await mesh.submit("narrow");
   await suspended(mesh, id);
   timer.open();
-  await eventually(() => agent.lines.join().includes(`starling task wake ${id}`));
-  assert.equal(await mesh.offer("narrow", null, { within: "30s" }), "fired");
-  await nodes.cli(0, "task", "wake", id);
-  assert.equal(await mesh.result(id), "fired");
+  assert.equal(await mesh.result(id, { timeout: "30s" }), "fired");
 });
 
 test("a new call of unchanged code waits for a branch that works outside steps", async (t) => {

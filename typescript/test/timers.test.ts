@@ -76,6 +76,48 @@ for (const version of ["old", "new"]) {
   });
 }
 
+test("a timer wins again although the loser has ended before the next call", async (t) => {
+  const [agent, seen] = [agentAt(t, nodes.address()), new Map<string, unknown[]>()];
+  const hasLost = async (work: Promise<unknown>, ms: number): Promise<boolean> =>
+    !(await limited((async () => await work.then(() => true, () => true))(), ms));
+  /** The step ends only after it has lost. */
+  const late = async (task: Task, end: () => unknown, ms = 300): Promise<boolean> => {
+    const lost = gate();
+    const slow = task.step("slow", () => lost.opened.then(end));
+    const result = await hasLost(slow, ms);
+    lost.open();
+    await slow.catch(String);
+    return result;
+  };
+  const handlers: Handlers = {
+    step: (task) => late(task, String),
+    failure: (task) => late(task, () => assert.fail("late")),
+    wait: async (task) => {
+      const event = reply(task);
+      return Promise.all([hasLost(event, 300), event]).then(([result]) => result);
+    },
+    // The outcome of "quick" is behind that of "slow", so its timer must not fire meanwhile.
+    beside: async (task) => {
+      const first = late(task, String, 6000);
+      await task.step("pause", () => sleep(4500));
+      return !(await hasLost(task.step("quick", () => first), 5500)) && first;
+    },
+  };
+  agent.skill("quiet", QUICK, async (_, task) => {
+    const result = await handlers[task.key.replace("quiet ", "")]?.(task);
+    seen.set(task.key, [...(seen.get(task.key) ?? []), result]);
+    await task.step("act", String);
+    if (task.attempt === 1) throw new Error("again");
+  });
+  await agent.start();
+  const ids = Object.keys(handlers).map((name) => `quiet ${name}`);
+  for (const id of ids) await mesh.submit("quiet", null, { id });
+  await suspended(mesh, "quiet wait");
+  await mesh.publish("reply", 1, { subject: "quiet wait" });
+  for (const id of ids) await mesh.result(id);
+  assert.deepEqual(ids.map((id) => seen.get(id)), ids.map(() => [true, true]));
+});
+
 test("a race inside a step that is handed over keeps its winner", async (t) => {
   const [old, now] = [agentAt(t, nodes.address()), agentAt(t, nodes.address())];
   const acted = gate();

@@ -14,6 +14,10 @@ export class Call {
   choice?: TaskChoice;
   outcome?: Result | Error;
   mark?: Mark;
+  /** The turn in which the handler has made it (timers.ts). */
+  turn = 0;
+  /** The length of the longest timer of that turn that fires before the outcome, in any run. */
+  outlasts = 0;
   /** Starts the function of a step. */
   start?: () => void;
   /** These settle the promise that the handler awaits. */

@@ -158,6 +158,7 @@ export class Delivery {
   readonly #settle = (): void => {
     this.#isSettling = false;
     if (!this.isOver) this.attempt.loose.checkRivals();
+    if (!this.isOver) this.attempt.order.onSettled();
     if (this.isOver || this.#blocks) return;
     const isPrompted = this.#isPrompted;
     this.#isPrompted = false;

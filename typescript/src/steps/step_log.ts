@@ -308,7 +308,7 @@ export class StepLog {
   #outcomeOf(call: Call, scope: Scope, signal?: AbortSignal): Promise<void> {
     const { choices, delivery } = this.attempt;
     const [result, choice] = [this.recorded.get(call.name), choices.nextTry(call.name)];
-    this.attempt.order.onCall(call.name);
+    this.attempt.order.onCall(call, choice);
     delivery.open.set(call.name, call);
     return this.#park(call, signal, () => {
       if (choice?.how === "gave_up") return this.#keepPending(call, choice, scope);

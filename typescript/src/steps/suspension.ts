@@ -39,7 +39,6 @@ interface Move {
 }
 
 const moves = new WeakMap<Build, Map<string, Move>>(); // by the id of the task
-const unwoken = new WeakSet<Build>(); // its worker has failed to wake a task, as it would again
 
 export class Suspension {
   readonly #moves: Map<string, Move>;
@@ -66,9 +65,8 @@ export class Suspension {
 
   /** After this time, a run that only waits is suspended. */
   get patience(): number {
-    const { loose, worker: { build, slots, suspendAfter } } = this.attempt;
-    const hasOtherWork = this.#earlier || unwoken.has(build) || loose.limitedWait !== undefined;
-    if (hasOtherWork) return this.outsideWithin;
+    const { loose, worker: { slots, suspendAfter } } = this.attempt;
+    if (this.#earlier || loose.limitedWait !== undefined) return this.outsideWithin;
     return slots.lent > LENT_MAX ? 0 : suspendAfter;
   }
 
@@ -164,7 +162,6 @@ export class Suspension {
         left--;
       } catch (error) {
         if (!isPassing(error, NoQuorum, Unknown)) {
-          unwoken.add(attempt.worker.build);
           return attempt.warn(`${what}, but the worker cannot wake the task (${reasonOf(error)})` +
             `; if it still waits, run: starling task wake ${id}`);
         }

@@ -20,6 +20,8 @@ export interface Timer {
   ms: number;
   /** On the clock of performance.now(). */
   due: number;
+  /** Equal for the timers and calls that the handler starts together. */
+  turn: number;
 }
 
 export function watchTimers(): void {
@@ -42,7 +44,10 @@ export function watchTimers(): void {
 }
 
 export class Timers {
+  /** How often the handler has settled. */
+  turn = 0;
   readonly #started = new Map<Timeout, Timer>();
+  readonly #fired = new Map<number, number>();
   #lastFired = -Infinity;
   #pruneAt = PRUNE_FROM;
 
@@ -55,7 +60,28 @@ export class Timers {
   add(timeout: Timeout): void {
     if (this.#started.size >= this.#pruneAt) this.#prune();
     const ms = timeout._idleTimeout;
-    this.#started.set(timeout, { ms, due: performance.now() + ms });
+    this.#started.set(timeout, { ms, due: performance.now() + ms, turn: this.turn });
+  }
+
+  /** The length of the longest timer of each turn that has fired since the last call. */
+  takeFired(): Map<number, number> | undefined {
+    if (this.#started.size) this.#prune();
+    if (!this.#fired.size) return undefined;
+    const fired = new Map(this.#fired);
+    this.#fired.clear();
+    return fired;
+  }
+
+  /** The chosen timers that are due before this time stand still until then. */
+  postpone(until: number, isChosen: (timer: Timer, hasRef: boolean) => boolean): void {
+    const now = performance.now();
+    for (const [timeout, timer] of this.#started) {
+      if (timer.due >= until || !isChosen(timer, timeout.hasRef())) continue;
+      timer.due = until + Math.max(timer.due - now, 0);
+      timeout._idleTimeout = Math.ceil(timer.due - now);
+      timeout.refresh();
+      timeout._idleTimeout = timer.ms; // its owner may refresh it too
+    }
   }
 
   hasFiredSince(time: number): boolean {
@@ -64,11 +90,13 @@ export class Timers {
   }
 
   #prune(): void {
-    for (const [timeout, { due }] of this.#started) {
+    for (const [timeout, { due, ms, turn }] of this.#started) {
       const isOwn = ownTimers.has(timeout);
       if (isOwn || timeout._destroyed) this.#started.delete(timeout);
       const hasFired = timeout._destroyed && timeout._idleTimeout >= 0; // clearing makes it -1
-      if (hasFired && !isOwn) this.#lastFired = Math.max(this.#lastFired, due);
+      if (!hasFired || isOwn) continue;
+      this.#lastFired = Math.max(this.#lastFired, due);
+      if (timeout.hasRef()) this.#fired.set(turn, Math.max(this.#fired.get(turn) ?? 0, ms));
     }
     this.#pruneAt = Math.max(PRUNE_FROM, 2 * this.#started.size);
   }
