@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import {
   Agent, DeadLettered, Invalid, LimitReached, NoSuchOption, Reject, Retry, type Task,
@@ -34,6 +35,12 @@ test("a fake task takes its outcomes from the options, and counts what is spent"
   const misspelt = new FakeTask({ euros: 1 }, { answers: { vote: "?" } });
   await assert.rejects(misspelt.run(refund), NoSuchOption);
   await assert.rejects(new FakeTask({ euros: "x" as never }).run(refund), /Reject.*at euros/);
+});
+
+test("a fake task keeps its lock while a slow step runs", async () => {
+  const slow = shop.skill("slow", (_, task) =>
+    task.lock("dock", "dock/1", () => task.step("load", () => sleep(50, "loaded"))));
+  assert.equal(await new FakeTask(null).run(slow), "loaded");
 });
 
 test("a second run of a fake task replays steps and fallbacks, and retries the rest", async () => {

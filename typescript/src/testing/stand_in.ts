@@ -84,7 +84,7 @@ export abstract class StandIn extends Transport {
   /** The lease of a lock, for which no other run competes. */
   override async *stream<E>(_target: string, { signal }: Streaming = {}) {
     for (const fence = ++fences; ; await pause(RENEW_AFTER, signal)) {
-      yield { event: "held", data: { fence, until_boot_ms: Infinity } } as E;
+      yield { event: "held", data: { fence, term_ms: Infinity, until_boot_ms: Infinity } } as E;
     }
   }
 }
