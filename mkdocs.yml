@@ -105,6 +105,7 @@ nav:
       - reference/cli.md
       - reference/configuration.md
       - reference/python.md
+      - reference/typescript.md
       - reference/cpp.md
       - reference/http.md
       - reference/http-responses.md

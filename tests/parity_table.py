@@ -2,6 +2,7 @@
 
 A cell lists names, separated by commas, or is a Gap with the reason why the interface has none.
 """
+import re
 from typing import NamedTuple
 
 
@@ -19,13 +20,23 @@ class Row(NamedTuple):
     python: str | Gap   # in both Mesh and SyncMesh, or Task.x, Message.x or starling.X
     mcp: str | Gap
 
+    @property
+    def typescript(self):
+        """Python's names in camel case, except those in TYPESCRIPT."""
+        if isinstance(self.python, Gap):
+            return self.python
+        names = [TYPESCRIPT.get(name, name) for name in self.python.split(", ")]
+        names = [re.sub(r"_(.)", lambda found: found[1].upper(), name) for name in names]
+        names = [x.removeprefix("starling.") if "." in x else f"Mesh.{x}" for x in names]
+        return ", ".join(dict.fromkeys(names))
+
 
 def row(name, requests, calls, *others):
     """Node and Ctx both accept the functions of starling::calls."""
     return Row(name, requests, calls, calls, *others)
 
 
-OPERATOR = Gap("This is an operator's task. Python can call the route with `mesh.request`.")
+OPERATOR = Gap("An operator's task. Python has `mesh.request`, and TypeScript `mesh.call`.")
 NOT_FOR_MODELS = Gap("This is an operator's task, which a model is not given.")
 NO_STREAMS = Gap("A tool call cannot stream. A model polls the tool that reads it.")
 NO_HANDLERS = Gap("It needs a handler that keeps running, and a model only makes calls.")
@@ -38,6 +49,13 @@ BY_REPLAY = Gap("`python -m starling replay` reads it, and checks new code again
 NO_FILES = Gap("A simulated node has no files.")
 ON_DISCONNECT = Gap("The node does this when a worker that has drained disconnects.")
 REPLACED = Gap("It remains for C++ programs of 6ab1d7b, which acknowledged messages with it.")
+
+# Where TypeScript's name is not Python's. A handler of mail acknowledges and replies by returning.
+TYPESCRIPT = {
+    "ls": "list", "skill": "Agent.skill", "run": "Agent.run", "on": "Agent.on",
+    "feature": "Agent.feature", "on_conflict": "Agent.onConflict",
+    **dict.fromkeys(["mail", "on_mail", "Message.done", "Message.reply"], "Agent.onMail"),
+}
 
 # Requests, routes and tools that are no capability of the node.
 OUTSIDE = {

@@ -17,10 +17,12 @@ ROOT = Path(__file__).resolve().parents[1]
 sys.path[:0] = [str(ROOT / "scripts"), str(ROOT / "tests/combinations")]
 
 from manual.sources import Program, python_package  # noqa: E402  (the path above)
+from manual.typescript_page import public_names  # noqa: E402
+from manual.typescript_table import TABLE as GENERATED  # noqa: E402
 from parity_table import OUTSIDE, TABLE, Gap  # noqa: E402
 
 COLUMNS = {"node": "C++ `Node`", "agent": "Simulated agent", "http": "HTTP", "cli": "Command line",
-           "python": "Python", "mcp": "MCP"}
+           "python": "Python", "typescript": "TypeScript", "mcp": "MCP"}
 CALLS = ("node/calls/*.hpp", "features/*/calls.hpp")
 CLIENTS = ("node/client/*.cpp", "features/*/client.cpp")
 
@@ -77,7 +79,7 @@ def real_names(program, functions):
             "agent": set(functions) | methods_of("Ctx", "agent.hpp"),
             "http": {f"{method.upper()} {path}" for path in paths for method in paths[path]
                      if method != "parameters"},
-            "cli": commands, "python": python, "mcp": tools}
+            "cli": commands, "python": python, "typescript": public_names(), "mcp": tools}
 
 
 def names_in(cell):
@@ -108,6 +110,10 @@ def faults(table, real, functions, requests):
         listed = {name for row in table for name in names_in(getattr(row, column))}
         yield from (f"{name} of {column} is in no row"
                     for name in sorted(names - listed - OUTSIDE.keys()))
+    routes = {name for row in table if not isinstance(row.python, Gap)
+              for name in names_in(row.http)}
+    yield from (f"TypeScript calls {each.route}, which no row gives to Python"
+                for each in GENERATED if each.route not in routes)
     yield from (f"{name} does not exist" for name in OUTSIDE
                 if not any(name in names for names in (requests, *real.values())))
 
@@ -115,7 +121,9 @@ def faults(table, real, functions, requests):
 def check_that_faults_are_found(real, functions, requests):
     """Each of these edits of the first row must fail the test."""
     first, *rest = TABLE
-    edits = [{column: cell} for column in COLUMNS for cell in ("missing", "", Gap(""))]
+    edits = [{column: cell} for column in COLUMNS.keys() & first._fields
+             for cell in ("missing", "", Gap(""))]
+    edits.append({"python": "run_tool"})  # only Python has it
     for table in [rest, *([first._replace(**edit), *rest] for edit in edits)]:
         assert any(faults(table, real, functions, requests)), table[0]
 

@@ -57,7 +57,8 @@ LAYERS = {
 }
 # Tables are read by searching, so their length has no limit.
 TABLES = {"server/common/catalogue.cpp", "python/starling/named_errors.py", "sim/mutants.hpp",
-          "typescript/src/generated/errors.ts", "typescript/src/generated/routes.ts"}
+          "typescript/src/generated/errors.ts", "typescript/src/generated/operations.ts",
+          "typescript/src/generated/routes.ts"}
 # These classes were over the limit of `class_lines` before it existed. Never add a name.
 LARGE_CLASSES = [
     "mesh.Mesh",

@@ -1,4 +1,4 @@
-"""Writes the generated pages and TypeScript types, then checks every link of every Markdown file.
+"""Writes the generated pages and TypeScript code, then checks every link of every Markdown file.
 
 STARLING_PROGRAM names the program to document; the default is the release build.
 """
@@ -17,6 +17,8 @@ from . import (
     metrics_page,
     python_page,
     typescript_errors,
+    typescript_methods,
+    typescript_page,
     typescript_routes,
 )
 from .sources import ROOT, Program, SourceError
@@ -28,8 +30,13 @@ PAGES = {
     "http-responses": http_page.render_responses,
     "metrics": metrics_page.render,
     "python": python_page.render,
+    "typescript": typescript_page.render,
 }
-MODULES = {"errors": typescript_errors.render, "routes": typescript_routes.render}
+MODULES = {
+    "errors": typescript_errors.render,
+    "operations": typescript_methods.render,
+    "routes": typescript_routes.render,
+}
 
 
 def generate(program: Program) -> dict[Path, str]:

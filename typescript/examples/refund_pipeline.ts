@@ -12,8 +12,8 @@ const agent = new Agent("refunds");
 const mesh = agent.mesh;
 
 async function assess(claim: Claim): Promise<number> {
-  const body = { skill: "assess", payload: claim, agents: EXPERTS, within_ms: 30_000 };
-  const { answers, partial } = await mesh.call("POST /v1/ask-all", { body });
+  const options = { agents: EXPERTS, within: "30s" };
+  const { answers, partial } = await mesh.askAll("assess", claim, options);
   if (partial) throw new Retry({ after: "1s" });
   return Math.min(claim.euros, ...Object.values(answers).map(Number));
 }

@@ -15,7 +15,8 @@ import type { Task } from "./task.js";
 import { after, Condition } from "./timing.js";
 import { encode, queryOf } from "./values.js";
 import { Consumer, type EventHandler, type EventOptions } from "./workers/consumers.js";
-import { Elector, type VoteHandler } from "./workers/elector.js";
+import { type ConflictHandler, Elector, type VoteHandler } from "./workers/elector.js";
+import { type FeatureHandler, type FeatureOptions, FeatureServer } from "./workers/features.js";
 import { Mailbox, type MailHandler, type MailOptions } from "./workers/mailbox.js";
 import { Serving } from "./workers/serving.js";
 import { type SkillOptions, SkillWorker } from "./workers/skill.js";
@@ -127,7 +128,25 @@ export class Agent {
   /** Declares the function that casts the agent's votes. */
   onVote<T = unknown>(handler: VoteHandler<T>): void {
     checkFunction("agent.onVote()", handler);
-    this.#add(new Elector(this.#session, handler as VoteHandler<unknown>));
+    this.#add(new Elector(this.#session, "vote", handler));
+  }
+
+  /**
+   * Declares the function that resolves conflicts. It is asked if the agent is a prefix's arbiter,
+   * or has written one of the values under a prefix with `negotiate`. It returns the value that the
+   * key should have. If it returns nothing or throws, the conflict passes to the next rung.
+   */
+  onConflict<T = unknown>(handler: ConflictHandler<T>): void {
+    checkFunction("agent.onConflict()", handler);
+    this.#add(new Elector(this.#session, "conflict", handler));
+  }
+
+  /** Declares the function that computes a feature for a subject, as `mesh.getFeature()` needs. */
+  feature(name: string, handler: FeatureHandler): void;
+  feature(name: string, options: FeatureOptions, handler: FeatureHandler): void;
+  feature(name: string, ...rest: unknown[]): void {
+    const [options, handler] = split<FeatureOptions>("agent.feature", rest);
+    this.#add(new FeatureServer(this.#session, name, options, handler));
   }
 
   /**

@@ -1,9 +1,10 @@
 // The connection of a program to its mesh.
 
 import { type Accepted, type AcceptOptions, acceptTasks } from "./client/builds.js";
-import { decide, motionOf, type VoteOptions } from "./client/decisions.js";
-import { type Event, type EventsOptions, readEvents } from "./client/events.js";
-import { Keys } from "./client/keys.js";
+import { decide, type DecideOptions, motionOf } from "./client/decisions.js";
+import {
+  type Event, type EventsOptions, type PublishOptions, readEvents,
+} from "./client/events.js";
 import {
   awaitEnd, offerOf, resultOf, type ResultOptions, type Skill, type SubmitOptions, termsOf,
   type WithoutPayload,
@@ -16,6 +17,8 @@ import {
 import {
   CONNECT_OPTIONS, type ConnectOptions, Session, WRITE_OPTIONS, type WriteOptions,
 } from "./client/session.js";
+import { Waits } from "./client/waits.js";
+import { Invalid } from "./errors.js";
 import type * as api from "./generated/routes.js";
 import { type Abortable, checkOptions, type Duration, fieldsOf, limitOf } from "./options.js";
 import { pathOf, queryOf } from "./values.js";
@@ -46,7 +49,7 @@ export async function connect(name = "", options: ConnectOptions = {}): Promise<
  * Calls wait for a node that restarts, and a remote client moves to another node. Inside a step,
  * a call without an `id` gets one from the step, so it takes effect once in all tries.
  */
-export class Mesh extends Keys {
+export class Mesh extends Waits {
   /**
    * Submits a task and returns its result. In a handler, `task.offer()` makes a subtask instead.
    *
@@ -94,20 +97,20 @@ export class Mesh extends Keys {
     return resultOf(await awaitEnd(this.session, { id: task }, limit, options.signal), options);
   }
 
-  /** Returns a task with its state, attempts, steps and bids. */
-  async task(task: string): Promise<api.Task> {
-    return this.session.call("GET", pathOf("tasks", task));
-  }
-
-  /** Adds up the tokens, amounts and time of a task and its subtasks, by agent and model. */
-  async taskCost(task: string): Promise<api.TaskCost> {
-    return this.session.call("GET", pathOf("tasks", task, "cost"), undefined, { waits: 15_000 });
-  }
-
-  /** Cancels a task and its subtasks. */
-  async cancel(task: string, reason?: string): Promise<api.Task> {
-    const query = queryOf({ reason, agent: this.session.signature().agent });
-    return this.session.call("DELETE", pathOf("tasks", task) + query, undefined, { safe: true });
+  /** Wakes a suspended task, or all those of a skill, and returns their ids. */
+  async wake(what: string | { skill: string }, options: Abortable = {}): Promise<string[]> {
+    checkOptions("mesh.wake", options, ["signal"]);
+    const [kind, name] = typeof what === "string" ? ["tasks", what] : ["skills", what.skill];
+    if (!name) throw new Invalid("mesh.wake() needs the id of a task, or a skill");
+    const sending = { safe: true, takes: 30_000, signal: options.signal };
+    const [path, woken] = [pathOf(kind, name, "wake"), [] as string[]];
+    let page: api.WokenTasks | undefined;
+    do {
+      const fields: { after?: string } = { after: page?.last ?? undefined };
+      page = await this.session.request<api.WokenTasks>("POST", path, fields, sending);
+      woken.push(...page.items);
+    } while (page.more);
+    return woken;
   }
 
   /**
@@ -119,11 +122,6 @@ export class Mesh extends Keys {
    */
   async acceptTasks(options: AcceptOptions): Promise<Accepted> {
     return acceptTasks(this.session, options);
-  }
-
-  /** Counts the unfinished tasks that no attached worker may take, for each skill or for one. */
-  async strandedTasks(skill?: string): Promise<api.StrandedTasks> {
-    return this.session.call("GET", `/v1/stranded${queryOf({ skill })}`);
   }
 
   /**
@@ -152,10 +150,11 @@ export class Mesh extends Keys {
 
   /** Publishes an event, and returns when two nodes have it. */
   async publish(
-    type: string, data?: unknown, options: WriteOptions & { subject?: string } = {},
+    type: string, data?: unknown, options: PublishOptions = {},
   ): Promise<api.Published> {
-    const fields = fieldsOf("mesh.publish", options, [...WRITE_OPTIONS, "subject"]);
-    return this.session.write("POST", "/v1/events", { ...fields, type, data }, options);
+    const sent = [...WRITE_OPTIONS, "subject", "attributes", "seenBy", "within"];
+    const fields = { ...fieldsOf("mesh.publish", options, sent), type, data };
+    return this.session.write("POST", "/v1/events", fields, options);
   }
 
   /** Yields the events of a type, or of a pattern such as "order.*". */
@@ -175,31 +174,25 @@ export class Mesh extends Keys {
 
   /** Asks agents to vote. The winning option is in `decided`, which is null if there is none. */
   async decide(
-    question: string, options: readonly string[], more: VoteOptions & { id?: string },
+    question: string, options: readonly string[], more: DecideOptions,
   ): Promise<api.Decision> {
-    const motion = motionOf("mesh.decide", question, options, more, "id");
+    const own = ["id", "sealed", "roles", "margin", "minConfidence"];
+    const motion = motionOf("mesh.decide", question, options, more, ...own);
     return decide(this.session, motion, more.signal);
   }
 
-  /** Yields the open questions of the human inbox, oldest first. */
-  questions(): AsyncGenerator<api.HumanQuestion> {
-    return this.session.items("/v1/questions", {});
-  }
-
-  /** Answers a question in this agent's name. Only the first answer is accepted. */
+  /** A shorter name for `answerQuestion()`. */
   async answer(
     id: string, answer: unknown, options: { reason?: string } = {},
   ): Promise<api.HumanQuestion> {
-    checkOptions("mesh.answer", options, ["reason"]);
-    const fields = { answer, agent: this.session.agent, reason: options.reason };
-    return this.session.call("POST", pathOf("questions", id, "answer"), fields, { safe: true });
+    return this.answerQuestion(id, answer, options);
   }
 
   /**
    * Calls any route of the HTTP API. Only a GET is sent again after a lost response.
    *
    * @example
-   * await mesh.call("POST /v1/limits/{limit}", { path: { limit: "llm" }, body: { amount: 500 } });
+   * await mesh.call("POST /v1/tokens", { body: { agent: "desk", allow: ["read"] } });
    */
   async call<Route extends PlainRoute>(
     route: Route, ...[request]: Parameter<RouteRequest<Route> & CallOptions>

@@ -40,9 +40,13 @@ export interface Returns<T> {
   returns?: Schema<T>;
 }
 
+/** A response whose `value` has the type that the caller expects. */
+export type Valued<Response, T> = Omit<Response, "value"> & { value: T };
+
 const UNITS: Record<string, number> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 };
 const PART = /(\d+(?:\.\d+)?)(ms|s|m|h|d)/g;
-const DURATIONS = /^(timeout|ttl|keep|within|bidWithin|runLimit|retryFor|estimate|backoff.*)$/;
+const DURATIONS =
+  /^(timeout|ttl|keep|within|bidWithin|runLimit|retryFor|estimate|maxAge|backoff.*)$/;
 // A call without one of these reaches more than was meant, as with `seen?.version`.
 const CONDITIONS = ["ifVersion", "subject", "to"];
 
@@ -65,6 +69,11 @@ export function milliseconds(option: string, duration?: Duration): number | unde
 /** For the fields in which a node takes zero for "no limit". */
 export function limitOf(option: string, duration?: Duration): number | undefined {
   return duration === undefined ? undefined : Math.max(1, milliseconds(option, duration));
+}
+
+/** For the fields that take a duration as text. */
+export function textOfDuration(option: string, duration?: Duration): string | undefined {
+  return duration === undefined ? undefined : `${milliseconds(option, duration)}ms`;
 }
 
 /** Refuses an option that would otherwise be ignored. */
@@ -109,6 +118,14 @@ export function checkFunction(call: string, value: unknown): void {
     throw new TypeError(`${call} needs a function, but got a value of the type ${typeof value}`);
   }
   if (isGeneratorFunction(value)) throw new TypeError(`${call} would never run a generator`);
+}
+
+/** Checks the value of a response, unless the response says that it has none. */
+export async function withValue<Response extends { value?: unknown; present?: boolean }, T>(
+  call: string, response: Response, { returns }: Returns<T>,
+): Promise<Valued<Response, T>> {
+  const schema = response.present === false ? undefined : returns;
+  return { ...response, value: await validated(schema, response.value, `the value of ${call}()`) };
 }
 
 /** The schema's output for a value. `what` names the value in the error. */

@@ -35,6 +35,10 @@ export interface Scope {
   attempt?: Attempt;
   step?: StepScope;
   guards?: readonly Guard[];
+  /** The acts around the code, the innermost first, each with the id of its session. */
+  acts?: readonly { id: string; session: string }[];
+  /** The id of the feature's computation that the code makes. */
+  computation?: string;
 }
 
 export const scopes = shared("scopes", () => new AsyncLocalStorage<Scope | undefined>());

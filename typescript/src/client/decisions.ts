@@ -25,6 +25,12 @@ export interface VoteOptions extends Abortable, Pick<NewVote, "rule" | "rounds" 
   human?: boolean | { default?: string; within?: Duration; to?: string };
 }
 
+export interface DecideOptions
+  extends VoteOptions, Pick<NewVote, "id" | "sealed" | "roles" | "margin"> {
+  /** The least mean confidence of the winner's electors. */
+  minConfidence?: number;
+}
+
 export interface QuestionOptions<T>
   extends Returns<T>, Abortable, Pick<NewQuestion, "to" | "details"> {
   /** The answer that applies if the question expires. */

@@ -3,9 +3,9 @@
 import { isDate } from "node:util/types";
 import { Invalid } from "../errors.js";
 import type * as api from "../generated/routes.js";
-import { type Abortable, type Returns, validated } from "../options.js";
+import { type Abortable, type Duration, type Returns, validated } from "../options.js";
 import { encode, queryOf } from "../values.js";
-import type { Session } from "./session.js";
+import type { Session, WriteOptions } from "./session.js";
 
 const SEEN_MAX = 100_000; // events that a remote reader recognizes when another node repeats them
 
@@ -24,6 +24,17 @@ export interface Event<T = unknown> {
   attempt: number;
   /** All its CloudEvents attributes. */
   attributes: Record<string, unknown>;
+}
+
+export interface PublishOptions extends WriteOptions {
+  /** What the event is about. */
+  subject?: string;
+  /** Further CloudEvents attributes, by name. */
+  attributes?: Record<string, unknown>;
+  /** The call returns when each of these consumer groups has handled the event. */
+  seenBy?: readonly string[];
+  /** How long to wait for `seenBy` before the call throws `NotSeen`. */
+  within?: Duration;
 }
 
 /** Where reading starts. */

@@ -30,6 +30,13 @@ export interface ReadOptions<T> extends Returns<T>, Abortable {
   latest?: boolean;
 }
 
+export interface ListOptions<T> extends Returns<T>, Abortable {
+  /** Only keys after this one, in the order of the listing. */
+  after?: string;
+  /** Lists the keys in descending order. */
+  reverse?: boolean;
+}
+
 export interface SetOptions extends WriteOptions {
   /** The value expires this long after the write. */
   ttl?: Duration;
@@ -86,10 +93,11 @@ export class Keys {
 
   /** Yields the keys with a prefix, in their order. */
   async *list<T = unknown>(
-    prefix = "", options: Returns<T> & Abortable = {},
+    prefix = "", options: ListOptions<T> = {},
   ): AsyncGenerator<Entry<T>> {
-    checkOptions("mesh.list", options, ["returns", "signal"]);
-    const entries = this.session.items<api.Entry>("/v1/state", { prefix }, options.signal);
+    const own = ["returns", "signal"];
+    const query = { ...fieldsOf("mesh.list", options, ["after", "reverse"], own), prefix };
+    const entries = this.session.items<api.Entry>("/v1/state", query, options.signal);
     for await (const entry of entries) yield await typedEntry(entry, options);
   }
 

@@ -127,13 +127,8 @@ export async function awaitEnd(
     const target = pathOf("tasks", id as string) + (waiting ? `/result${queryOf(waiting)}` : "");
     return session.call("GET", target, undefined, { signal, waits });
   };
-  const [until, attempt] = [performance.now() + limit, scopes.getStore()?.attempt];
-  // The slot of a handler that waits here can do the task that it waits for.
-  const parent = attempt?.worker.transport === session.transport && !attempt.delivery.isOver;
-  const within = parent ? attempt.assignment.id : undefined;
-  if (parent) attempt.offers++;
-  attempt?.worker.slots.changed.notify();
-  try {
+  const until = performance.now() + limit;
+  return session.lendingSlot(async (within) => {
     for (let [ms, mayExist, state] = [50, !offer, "unknown"]; ; ms = Math.min(2 * ms, 1000)) {
       const left = Math.max(1, Math.round(until - performance.now()));
       try {
@@ -144,7 +139,7 @@ export async function awaitEnd(
           return await request.finally(() => session.waiting--);
         }
         const task = await (offer && !id ? offer() : read());
-        if (["done", "dead", "cancelled"].includes(task.state)) return task;
+        if (hasEnded(task)) return task;
         [id, mayExist, state] = [task.id, true, `${task.state} ${task.why}`.trim()];
       } catch (error) {
         // The mesh keeps the task while a node or a quorum is missing.
@@ -159,9 +154,11 @@ export async function awaitEnd(
       }
       await pause(Math.min(ms, left), signal);
     }
-  } finally {
-    if (parent) attempt.offers--;
-  }
+  });
+}
+
+export function hasEnded(task: TaskInfo): boolean {
+  return ["done", "dead", "cancelled"].includes(task.state);
 }
 
 /** The result of a task that has ended. */

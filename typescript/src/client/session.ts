@@ -4,7 +4,7 @@ import { Invalid, NodeTooOld } from "../errors.js";
 import type { Routes, Status, Written } from "../generated/routes.js";
 import { shared } from "../host.js";
 import { type Abortable, type Duration, type Fields, milliseconds } from "../options.js";
-import { causeHeader, scopes, traceOf } from "../scope.js";
+import { causeHeader, type Scope, scopes, traceOf } from "../scope.js";
 import type { Call } from "../steps/call.js";
 import { DEFAULT_TIMEOUT, type Sending, Transport } from "../transport/transport.js";
 import { queryOf, randomId } from "../values.js";
@@ -95,17 +95,64 @@ export class Session {
 
   headers(): string {
     const scope = scopes.getStore();
-    return causeHeader(scope) + (scope?.step?.headers() ?? "");
+    return causeHeader(scope) + (scope?.step?.headers() ?? "") + this.#actHeader(scope);
+  }
+
+  /** Another session is another client, even in an act. With "-", the node does not guess. */
+  #actHeader(scope?: Scope): string {
+    if (!scope?.acts) return "";
+    const own = scope.acts.filter((each) => each.session === this.id).map((each) => each.id);
+    return `Starling-Act: ${[...own, "-"].join(",")}\r\n`;
+  }
+
+  /** The computation of a feature whose code makes the call. */
+  get computation(): string | undefined {
+    return scopes.getStore()?.computation;
+  }
+
+  /** Whether a request has an idempotency key, with which it can be sent again. */
+  isKey(id: unknown): boolean {
+    if (id === undefined) this.#checkScope();
+    return id !== undefined;
+  }
+
+  /** Throws if the code around the call may not make it. */
+  checkCall(method: string, target: string): void {
+    const scope = scopes.getStore();
+    scope?.attempt?.worker.transport.checkCallOfHandler?.(method, target);
+    const call = scope?.step?.call;
+    // Another try or another task may have the step's work, or its lock, by now.
+    if (call?.aborted && call.isInFunction && method !== "GET") throw call.aborted.reason;
+  }
+
+  /** The slot of a handler that waits here can do the work that it waits for. */
+  async lendingSlot<T>(wait: (parentTask?: string) => Promise<T>): Promise<T> {
+    const attempt = scopes.getStore()?.attempt;
+    const isParent = attempt?.worker.transport === this.transport && !attempt.delivery.isOver;
+    if (isParent) attempt.offers++;
+    attempt?.worker.slots.changed.notify();
+    try {
+      return await wait(isParent ? attempt.assignment.id : undefined);
+    } finally {
+      if (isParent) attempt.offers--;
+    }
   }
 
   call<T>(method: string, target: string, body?: object, sending: Sending = {}): Promise<T> {
     sending.signal?.throwIfAborted();
-    scopes.getStore()?.attempt?.worker.transport.checkCallOfHandler?.(method, target);
-    const { call, prepare } = scopes.getStore()?.step ?? {};
-    // Another try or another task may have the step's work, or its lock, by now.
-    if (call?.aborted && call.isInFunction && method !== "GET") throw call.aborted.reason;
-    const own = { headers: this.headers(), prepare };
+    this.checkCall(method, target);
+    const own = { headers: this.headers(), prepare: scopes.getStore()?.step?.prepare };
     return this.transport.call(method, target, body, { ...sending, ...own });
+  }
+
+  /** Sends fields, and waits as long as they and `takes` allow the node to take. */
+  request<T>(method: string, path: string, fields: Fields, sending: Sending & { takes?: number }) {
+    const times = [sending.takes, fields.timeout_ms, fields.wait_ms, fields.bid_within_ms];
+    const more = times.reduce<number>((sum, ms) => sum + Number(ms ?? 0), 0);
+    const waits = fields.wait === true ? Infinity : more + this.transport.timeout;
+    const own = waits > this.transport.timeout ? { ...sending, waits } : sending;
+    if (method !== "GET" && method !== "DELETE") return this.call<T>(method, path, fields, own);
+    return this.call<T>(method, path + queryOf(fields), undefined, own);
   }
 
   /** Who makes a request, and what it belongs to. */
@@ -116,21 +163,25 @@ export class Session {
   /** A request with the fields of WRITE_OPTIONS. */
   write<T = Written>(method: string, path: string, fields: Fields, { signal }: Abortable) {
     const [all, ms] = [{ ...this.signature(), ...fields }, Number(fields.timeout_ms)];
-    const safe = fields.id !== undefined;
-    const sending = { safe, signal, waits: ms > this.transport.timeout ? ms : undefined };
-    if (!safe) this.#checkScope();
+    const safe = this.isKey(fields.id);
+    const own = ms > this.transport.timeout ? ms : undefined;
+    // Only the node knows how long it waits for consumer groups by default.
+    const sending = { safe, signal, waits: fields.seen_by ? Infinity : own };
     if (method === "DELETE") return this.call<T>(method, path + queryOf(all), undefined, sending);
     return this.call<T>(method, path, all, sending);
   }
 
   /** The items of every page of a listing. */
-  async *items<T>(path: string, query: object, signal?: AbortSignal): AsyncGenerator<T> {
-    type Page = { items: T[]; more: boolean; last: string | null };
+  async *items<T>(
+    path: string, query: Fields, signal?: AbortSignal, member: "items" | "prefixes" = "items",
+  ): AsyncGenerator<T> {
+    type Page = Record<typeof member, T[]> & { more: boolean; last: unknown; partial?: boolean };
     let page: Page | undefined;
     do {
-      const target: string = path + queryOf({ ...query, after: page?.last ?? undefined });
-      page = await this.call<Page>("GET", target, undefined, { signal });
-      yield* page.items;
+      const fields: Fields = { ...query, after: page?.last ?? query.after };
+      page = await this.request<Page>("GET", path, fields, { signal });
+      if (page.partial) this.transport.log(`the node says that its listing ${path} is incomplete`);
+      yield* page[member];
     } while (page.more);
   }
 }

@@ -360,8 +360,9 @@ export class Transport {
   }
 }
 
+/** A mark is stored like a key. */
 function writesKey({ method, target }: Request): boolean {
-  return method !== "GET" && target.startsWith("/v1/state");
+  return method !== "GET" && /^\/v1\/(state|marks)/.test(target);
 }
 
 function closed(): NodeUnreachable {

@@ -1,4 +1,4 @@
-// The handler that casts an agent's votes.
+// The handler that casts an agent's votes, and the one that resolves its conflicts.
 
 import type { Session } from "../client/session.js";
 import {
@@ -31,6 +31,20 @@ export type Ballot = string | { option: string; reason?: string; confidence?: nu
 export type VoteHandler<T> =
   (request: VoteRequest<T>, context: HandlerContext) => Ballot | PromiseLike<Ballot>;
 
+/** The concurrent values of a key, between which an agent is asked to decide. */
+export interface ConflictRequest<T = unknown> {
+  key: string;
+  /** The one that readers get comes first. A delete has the value `{ deleted: true }`. */
+  values: { value: T; agent: string; reason: string; version: string; deleted?: boolean }[];
+  role: "writer" | "arbiter";
+  /** Why the earlier rungs of the ladder did not decide. */
+  passed: string[];
+}
+
+export type ConflictHandler<T> = (request: ConflictRequest<T>, context: HandlerContext) => unknown;
+
+type Handler = (request: never, context: HandlerContext) => unknown;
+
 const OUTAGES = /^(APIConnection(Timeout)?Error|TimeoutError|ECONN(REFUSED|RESET)|ETIMEDOUT)$/;
 
 /** Whether an error of a model's SDK is a rate limit, a server error or a lost connection. */
@@ -48,10 +62,13 @@ function isOutage(error: unknown, depth = 4): boolean {
 export class Elector extends Serving<ConsultationStream> {
   readonly #running = new Map<string, Job>(); // by request, until its handler has ended
 
-  constructor(session: Session, private readonly handler: VoteHandler<unknown>) {
-    const own = { session: session.id, topic: "vote" };
+  constructor(
+    session: Session, private readonly topic: "vote" | "conflict",
+    private readonly handler: Handler,
+  ) {
+    const own = { session: session.id, topic };
     const query = queryOf({ ...own, agent: session.agent });
-    super("votes", session, `/v1/consultations${query}`, "ready");
+    super(`${topic}s`, session, `/v1/consultations${query}`, "ready");
     this.farewell = ["/v1/session/drain-consultations", own];
   }
 
@@ -65,9 +82,9 @@ export class Elector extends Serving<ConsultationStream> {
     this.begin(job, () => this.#answer(data, job));
   }
 
-  async #choose(request: VoteRequest, signal: AbortSignal): Promise<Ballot> {
+  async #choose(request: unknown, signal: AbortSignal): Promise<unknown> {
     try {
-      return await this.handler(request, { signal });
+      return await this.handler(request as never, { signal });
     } catch (error) {
       if (signal.aborted || !isOutage(error)) throw error;
       this.log(`its model has an outage: ${reasonOf(error)}`);
@@ -78,9 +95,8 @@ export class Elector extends Serving<ConsultationStream> {
   async #answer({ id, data, within_ms, traceparent }: Consultation, job: Job): Promise<void> {
     const { signal } = job;
     const cancelTimer = after(within_ms, () => job.stop("timed_out"));
-    const scope = scopeOf(`the vote request ${id}`, traceparent);
-    const request = data as VoteRequest;
-    const outcome = await this.outcomeOf(scope, () => this.#choose(request, signal));
+    const scope = scopeOf(`the ${this.topic} request ${id}`, traceparent);
+    const outcome = await this.outcomeOf(scope, () => this.#choose(data, signal));
     cancelTimer();
     if (this.#running.get(id) === job) this.#running.delete(id);
     if (signal.aborted) return;
