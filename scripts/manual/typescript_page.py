@@ -101,7 +101,7 @@ class Package:
         lists = " ".join(re.findall(r"^export (?:type )?\{([^}]*)\}", self._texts[path], re.M))
         own = re.findall(r"^export (?:async )?\w+ (\w+)", self._texts[path], re.M)
         names = {*re.findall(r"\w+", lists), *own} - {"type"}
-        return [self._find(path, name) for name in sorted(names, key=str.lower)]
+        return [self._find(path, name) for name in sorted(names, key=lambda n: (n.lower(), n))]
 
     def members(self, path: Path, declared: Declaration) -> dict[str, list[Declaration]]:
         """Those of a class and of its bases in the package."""
