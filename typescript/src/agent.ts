@@ -108,7 +108,7 @@ export class Agent {
    * Declares a handler of an event type, or of a pattern such as "order.*".
    *
    * The consumers of a `group` divide the events, and handle one subject in order. If they throw,
-   * the event comes again.
+   * the event is redelivered.
    */
   on<T = unknown>(type: string, options: EventOptions<T>, handler: EventHandler<T>): void;
   on(type: string, ...rest: unknown[]): void {
@@ -117,7 +117,7 @@ export class Agent {
 
   /**
    * Declares the handler of the agent's messages, which gets one at a time. Returning acknowledges
-   * the message, and a returned value is the reply. If it throws, the message comes again.
+   * the message, and a returned value is the reply. If it throws, the message is redelivered.
    */
   onMail<T = unknown>(handler: MailHandler<T>): void;
   onMail<T = unknown>(options: MailOptions<T>, handler: MailHandler<T>): void;

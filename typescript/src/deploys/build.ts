@@ -10,7 +10,7 @@ import { framesBelow } from "../scope.js";
 import { digestOf, encode } from "../values.js";
 import { Dependencies } from "./dependencies.js";
 
-/** How a call differs from the record: it takes one over, runs anew, or was added. */
+/** How a call differs from the record: it takes one over, runs again, or was added. */
 export type Remedy = "reuse" | "repeat" | "add";
 
 const IMPORTED = /\b(?:from|import|require)\s*\(?\s*["'](\.\.?\/[^"'\n]*)["']/g;
