@@ -55,7 +55,7 @@ def test_a_program_without_its_stack_entry_starts_under_the_unit_only_once_prote
     entry = script["PT_GNU_STACK"].to_bytes(4, "little")
     copy.write_bytes(program.read_bytes().replace(entry, bytes(4), 1))  # PT_NULL
     copy.chmod(0o755)
-    check = [LAYOUT.with_name("check_unit"), copy]
+    check = [LAYOUT.parent / "release/check_unit", copy]
     if platform.machine() == "x86_64":  # stacks on ARM are not executable by default
         assert subprocess.run(check, capture_output=True, check=False).returncode == 1
     script["protect_stacks"](copy)
