@@ -80,6 +80,7 @@ class Act:
         self._acts: tuple[act_scopes.Scope, ...] = ()  # this one, and those around it
         self._mesh, self._write_id = mesh, write_id
         self._lease = NodeLock(mesh, f"act/{key}", within)
+        self._lease._guards_only = False
 
     def __repr__(self) -> str:
         return f"<act {self.what} on {self.key}: {'runs' if self._lease.is_held else 'over'}>"

@@ -54,6 +54,7 @@ class Lease:
         self.name = name
         self.fence = 0
         self.why: LeaseLost | None = None  # once it is lost
+        self._guards_only = True  # otherwise `changed` is about a write at the end of the block
         self._session = session
         self._within = within
         self._does_wait = milliseconds("timeout", within) > 0
@@ -199,7 +200,8 @@ class Lease:
                 await asyncio.sleep(0)
             if self._until == until:
                 lost = "the connection to its node was lost" if self._is_cut_off else ""
-                self._over(TimedOut(lost or "no quorum responded in time"))
+                late = "its node is down or paused, or no quorum responded in time"
+                self._over(TimedOut(lost or late))
 
     def _over(self, cause: Error) -> None:
         """The lease was refused, or it is lost."""
@@ -214,6 +216,8 @@ class Lease:
         if not isinstance(cause, LeaseLost):
             text = f"lease {self.name} was lost: {cause.message}"
             cause = LeaseLost(text, f"starling lease show {self.name}", code="E413")
+        if self._guards_only:
+            cause.changed = cause.document["changed"] = "unknown"  # the block has run
         self.why = cause
         if self._block is not None:
             self._block.cancel()

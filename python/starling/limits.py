@@ -89,7 +89,8 @@ class Hold:
 
     The settlement is sent when the block ends, also if it raises. Without one, the whole amount
     counts as spent, because the work may have been done. `repeated` is true if an earlier call with
-    this id made the reservation, and has not settled it.
+    this id made the reservation, and has not settled it. The block then runs again. If the
+    settlement fails, the error's `changed` is "yes", and its `reservation` is the id to settle.
     """
 
     reservation: Reservation
@@ -194,6 +195,9 @@ class Hold:
                 self.reservation = Reservation.of(ended)
         except Error as failure:
             if error is None and self._spent is not None:
+                failure.message += f" (the block has run; settle {self!r} with {self._spent})"
+                failure.args, failure.changed = (failure.message,), "yes"
+                failure.document |= {"changed": "yes", "reservation": self.id}
                 raise
             log.warning("%r counts in full: %s", self, failure.message)
 

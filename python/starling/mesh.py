@@ -370,7 +370,8 @@ class Mesh(
             patterns: Each is a name, or FOLDER/** for a directory and everything in it.
             reason: Why the paths are claimed.
             project: Claims conflict only within the same project.
-            under: The id of a parent claim.
+            under: The id of a parent claim, which this one may overlap. An enclosing block is not
+                the parent by default.
 
         Returns:
             A context manager, which raises the errors below.

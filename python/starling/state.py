@@ -9,7 +9,14 @@ from contextlib import nullcontext, suppress
 from datetime import UTC, datetime
 from typing import Any
 
-from .client.state_fields import changed_value, check_type, steps_of, ttl_field, write_options
+from .client.state_fields import (
+    changed_value,
+    check_type,
+    patch_of,
+    steps_of,
+    ttl_field,
+    write_options,
+)
 from .client.state_reads import StateReads
 from .codec.stored import is_identical
 from .durations import Duration
@@ -120,7 +127,7 @@ class State(StateReads):
             ConditionFalse: The value does not meet `when`. See set() for other errors.
         """
         fields = write_options(id, copies, agent, trace, timeout, waited, local)
-        fields |= {"value": changes, **ttl_field(ttl)}
+        fields |= {"value": patch_of(changes), **ttl_field(ttl)}
         if when is not None:
             fields["if"] = when
         if if_version is not None:

@@ -11,7 +11,7 @@ from contextlib import AsyncExitStack, suppress
 from typing import Any, TypeAlias
 
 from .client.first_values import values_in_history
-from .client.state_fields import ttl_field
+from .client.state_fields import patch_of, ttl_field
 from .client.state_reads import _typed
 from .codec.decoding import shape_of
 from .codec.stored import as_stored, is_identical
@@ -263,6 +263,7 @@ def _given_step(step: Any, expiry: Document) -> Document:
         case ("delete", key):
             return {"action": "del", "key": key}
         case ("set" | "patch" as action, key, value):
+            value = patch_of(value) if action == "patch" else value
             return {"action": action, "key": key, "value": value, **expiry}
     raise Invalid(
         f"{step!r:.100} is not a valid step of a transaction",

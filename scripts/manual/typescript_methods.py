@@ -15,8 +15,8 @@ BODY = STEP * 2
 HEAD = """import { Batches } from "../client/batches.js";
 import type { OfferOptions } from "../client/offers.js";
 import {
-  type Abortable, checkOptions, type Duration, limitOf, milliseconds, type Returns, textOfDuration,
-  type Valued, withValue,
+  type Abortable, checkGiven, checkOptions, checkPatch, type Duration, limitOf, milliseconds,
+  type Returns, textOfDuration, type Valued, withoutMinusZero, withValue,
 } from "../options.js";
 import { pathOf } from "../values.js";
 import type * as api from "./routes.js";
@@ -176,10 +176,10 @@ class Method:
             value = "options." * each.is_option + each.name
             if converter := self._converter(each):
                 value = f'{converter}("{each.name}", {value})'
+            elif each.field in ("amount", "priority", "spent"):
+                value = f"withoutMinusZero({value})"
             if each.default:
                 value += f" ?? {each.default}"
-            elif each.is_required and self._declaration(each).endswith(": unknown"):
-                value += " ?? null"
             value = self.row.fixed.get(each.field, value)
             if value != OMITTED:
                 yield value if value == each.field else f"{each.field}: {value}"
@@ -197,6 +197,11 @@ class Method:
         known = [*(each.name for each in self.options), *["returns"] * self.is_typed, "signal"]
         head = f'checkOptions("mesh.{self.name}", options, ['
         yield from bracketed(head, [f'"{each}"' for each in known], "]);")
+        required = [each.name for each in self.positional if each.is_required]
+        if self.verb == "PATCH":
+            yield f'{BODY}checkPatch("mesh.{self.name}", {required[0]});'
+        elif required:
+            yield from bracketed(f'checkGiven("mesh.{self.name}", {{ ', required, " });")
         if values := list(self._values()):
             yield from bracketed("const fields = { ", values, " };")
         path, fields = f'"{self.path}"', "fields" if values else "{}"

@@ -117,7 +117,6 @@ TABLE = [
     Row("propose(name, question, choices=options, statusQuo=status_quo)",
         "POST /v1/decisions/{decision}", defaults={"within_ms": "3_600_000"}),
     Row("vote(name, option)", "POST /v1/decisions/{decision}/votes"),
-    Row("decision(name)", "GET /v1/decisions/{decision}"),
     Row("decisions(prefix?)", "GET /v1/decisions"),
     Row("questions(prefix?)", "GET /v1/questions",
         doc="Yields the open questions of the human inbox, oldest first."),

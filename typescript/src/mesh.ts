@@ -47,7 +47,8 @@ export async function connect(name = "", options: ConnectOptions = {}): Promise<
  * A connection to a mesh, from `connect()` or `agent.mesh`.
  *
  * Calls wait for a node that restarts, and a remote client moves to another node. Inside a step,
- * a call without an `id` gets one from the step, so it takes effect once in all tries.
+ * a call without an `id` gets one from the step, so it takes effect once in all tries. The
+ * [exceptions](guarantees.md#writes-in-a-step) fail in a retry.
  */
 export class Mesh extends Waits {
   /**

@@ -48,7 +48,7 @@ const PART = /(\d+(?:\.\d+)?)(ms|s|m|h|d)/g;
 const DURATIONS =
   /^(timeout|ttl|keep|within|bidWithin|runLimit|retryFor|estimate|maxAge|backoff.*)$/;
 // A call without one of these reaches more than was meant, as with `seen?.version`.
-const CONDITIONS = ["ifVersion", "subject", "to"];
+const CONDITIONS = ["ifVersion", "subject", "to", "when", "where"];
 
 export function milliseconds(option: string, duration: Duration): number;
 export function milliseconds(option: string, duration?: Duration): number | undefined;
@@ -84,7 +84,9 @@ export function checkOptions(call: string, options: unknown, known: readonly str
   for (const [field, value] of Object.entries(options)) {
     const refusal = (problem: string, hint?: string) =>
       new Invalid(`the option ${field} of ${call}() ${problem}`, { hint, field });
-    if (CONDITIONS.includes(field) && (value ?? null) === null) {
+    // Beside `after`, `when` is a choice with a default.
+    const isChoice = field === "when" && known.includes("after");
+    if (CONDITIONS.includes(field) && !isChoice && (value ?? null) === null) {
       throw refusal(`is ${value}; give it a value, or omit it`);
     } else if (value === undefined) {
       continue;
@@ -109,8 +111,27 @@ export function fieldsOf(
   const given = Object.entries(options).filter(([name]) => sent.includes(name));
   return Object.fromEntries(given.map(([name, value]: [string, Duration]) => {
     const field = name.replace(/[A-Z]/g, "_$&").toLowerCase();
-    return DURATIONS.test(name) ? [`${field}_ms`, limitOf(name, value)] : [field, value];
+    if (DURATIONS.test(name)) return [`${field}_ms`, limitOf(name, value)];
+    return [field, name === "amount" || name === "priority" ? withoutMinusZero(value) : value];
   }));
+}
+
+/** Arithmetic can give -0, which is sent as a double, and so is no whole number for a node. */
+export function withoutMinusZero<T>(number: T): T | 0 {
+  return number === 0 ? 0 : number;
+}
+
+/** Refuses a missing argument, which would be sent as null or replaced by the node's default. */
+export function checkGiven(call: string, required: Fields): void {
+  for (const [name, value] of Object.entries(required)) {
+    if (value === undefined) throw new TypeError(`${call}() needs ${name}, but got undefined`);
+  }
+}
+
+/** A merge patch of null would replace the whole record. */
+export function checkPatch(call: string, changes: unknown): void {
+  if ((changes ?? null) !== null) return;
+  throw new TypeError(`${call}() needs the fields to patch, but got ${String(changes)}`);
 }
 
 export function checkFunction(call: string, value: unknown): void {

@@ -209,6 +209,9 @@ export function segmentOf(name: unknown): string {
 /** A query with the fields that are not undefined. */
 export function queryOf(fields: object): string {
   const pairs = Object.entries(fields).flatMap(([name, value]: [string, unknown]) => {
+    if (isPlain(value)) {
+      throw new TypeError(`${name} must not be an object; pass options as the last argument`);
+    }
     const values: unknown[] = value === undefined ? [] : Array.isArray(value) ? value : [value];
     const text = values.map((each) => (typeof each === "string" ? each : encode(each))).join(",");
     return values.length ? [`${segmentOf(name)}=${segmentOf(text)}`] : [];

@@ -112,8 +112,10 @@ const CASES: Record<Exclude<keyof Operations, keyof Batches>, [() => Promise<unk
     "Go?",
   ],
   decisions: [() => all(mesh.decisions("d")), ["d"]],
-  vote: [async () => (await mesh.vote("d", "y", { reason: "why not" })).question, "Go?"],
-  decision: [async () => (await mesh.decision("d", { wait: true })).decided, "y"],
+  vote: [async () => {
+    await mesh.vote("d", "y", { reason: "why not" });
+    return (await mesh.decision("d", { wait: true })).decided;
+  }, "y"],
   questions: [() => open("q1").then(() => each(mesh.questions("q"), "id")), ["q1"]],
   answerQuestion: [async () => (await mesh.answerQuestion("q1", "y")).by, "ann"],
   withdrawQuestion:

@@ -71,7 +71,7 @@ test("a lease that is lost aborts its function's signal, and then throws", async
 test("a lease is lost while its node is down, and survives a quick restart", async () => {
   await assert.rejects(ann.lease("down", async ({ signal }) => {
     await Promise.all([once(signal, "abort"), nodes.kill()]);
-  }, { term: "1s" }), LeaseLost);
+  }, { term: "1s" }), { name: "LeaseLost", changed: "unknown", message: /node is down/ });
   await nodes.restart();
   await ann.lease("restart", () => nodes.restart(), { term: "50s", timeout: "30s" });
 });
@@ -241,4 +241,96 @@ test("a remote client keeps its lease when its node dies", async (t) => {
     });
     assert.deepEqual([moved.fence, moved.held], [fence, true]);
   }, { term: "50s" });
+});
+
+test("a condition or a value that is missing is refused, and the record remains", async () => {
+  const key = "strict/kept";
+  await ann.set(key, { a: 1 });
+  for (const when of [undefined, null as never]) {
+    await assert.rejects(ann.patch(key, { a: 2 }, { when }), Invalid);
+    await assert.rejects(ann.commit([{ key, action: "del", when }]), Invalid);
+    await assert.rejects(ann.write([{ key, action: "del", when }]), Invalid);
+    await assert.rejects(ann.search("docs/new/", [1, 0, 0], { where: when }), Invalid);
+    await assert.rejects(ann.patch(key, when), TypeError);
+    await assert.rejects(ann.commit([{ key, action: "patch", value: when }]), TypeError);
+  }
+  await assert.rejects(ann.set(key, undefined), TypeError);
+  await assert.rejects(ann.write([{ key, action: "set", value: undefined }]), TypeError);
+  await assert.rejects(ann.transact([key], (each) => each.set(key, undefined)), TypeError);
+  await assert.rejects(ann.registerCas("kept", undefined), TypeError);
+  await assert.rejects(ann.resetGroup("any", undefined as never), TypeError);
+  assert.deepEqual(await ann.get(key), { a: 1 });
+  await ann.submit("later", null, { when: undefined });
+});
+
+test("options in place of a prefix are refused", async () => {
+  const options = { all: true } as never;
+  for (const name of ["questions", "schedules", "leases", "list", "watch", "events"] as const) {
+    const items = () => ann[name](options, { signal: AbortSignal.timeout(20_000) });
+    await assert.rejects(async () => items().next(), TypeError, name);
+  }
+  await assert.rejects(ann.marks(options), TypeError);
+  await assert.rejects(ann.claims(options), TypeError);
+});
+
+test("a negative zero is a valid amount and priority", async () => {
+  await ann.add("zero", -0);
+  await ann.write([{ key: "zero", action: "add", amount: -0 }]);
+  await ann.submit("later", null, { priority: -0 });
+  await ann.schedule("zero", "later", null, { every: "300d", priority: -0 });
+  assert.equal((await ann.setLimit("zero", -0)).free, 0);
+});
+
+test("an aborted listing or watch throws instead of yielding more", async () => {
+  for (const key of ["stop/a", "stop/b"]) await ann.set(key, 1);
+  const reads = [["list", "stop/"], ["list", "stop/b"], ["watch", "stop/"]] as const;
+  for (const [name, prefix] of reads) {
+    const stopping = new AbortController();
+    const items = ann[name](prefix, { signal: stopping.signal });
+    await items.next();
+    stopping.abort();
+    await assert.rejects(items.next(), { name: "AbortError" });
+  }
+});
+
+test("the signal of an act or a claim that has succeeded is not aborted", async () => {
+  const signals: AbortSignal[] = [];
+  for (let n = 0; n < 5; n++) {
+    signals.push(await ann.act("strict/s", "look", (act) => act.signal));
+    signals.push(await ann.claim("calm", (claim) => claim.signal));
+  }
+  assert.deepEqual(signals.filter((each) => each.aborted), []);
+});
+
+test("a claim overlaps the one around it only under its id", async () => {
+  await ann.claim("nest/**", async ({ id }) => {
+    await assert.rejects(ann.claim("nest/a", () => 0), Claimed);
+    assert.equal(await ann.claim("nest/a", () => 1, { under: id }), 1);
+  });
+});
+
+test("a wait for a decision outlasts the node's default timeout", async () => {
+  await ann.propose("slow", "Go?", ["y", "n"], "n", { electors: ["bob"], within: "7s" });
+  assert.equal((await ann.decision("slow", { wait: true, timeout: 200 })).closed, false);
+  assert.equal((await ann.decision("slow", { wait: true })).decided, "n");
+});
+
+test("an error after a function has run does not say that nothing changed", async () => {
+  const closing = async <T>(use: (mesh: Mesh) => Promise<T>) =>
+    use(await connect("eva", { node: nodes.address(), timeout: "30s", log: () => undefined }));
+  await ann.setLimit("paid", 100);
+  await assert.rejects(closing((mesh) => mesh.reserve("paid", 10, (hold) => {
+    hold.settle(3);
+    return mesh.close().then(() => "receipt");
+  }, { id: "r-1" })), { changed: "yes", reservation: "r-1", result: "receipt", message: /r-1/ });
+  assert.equal((await ann.settle("r-1", 3)).counted, 3);
+  const unsettled = closing((mesh) => mesh.reserve("paid", 10, () => mesh.close().then(() => 1)));
+  assert.equal(await unsettled, 1);
+  const ran = { changed: "unknown", message: /function has run/ };
+  await assert.rejects(ann.act("strict/e", "sell", async (act) => {
+    await bob.patch("strict/e", { a: 1 });
+    act.set({ a: 2 });
+  }), ran);
+  await assert.rejects(closing((mesh) =>
+    mesh.claim("gone", ({ signal }) => Promise.all([once(signal, "abort"), mesh.close()]))), ran);
 });

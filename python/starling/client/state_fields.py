@@ -15,6 +15,12 @@ from ..transport.wire import duration_field, given, milliseconds, timeout_field
 _STEPS = {"set": "value", "add": "amount", "insert": "value", "remove": "value"}
 
 
+def patch_of(changes: Any) -> Any:
+    if changes is None:
+        raise TypeError("a patch needs the fields to change; None would replace the whole value")
+    return changes
+
+
 def _step(step: Any) -> dict[str, Any]:
     action, key, *values = step if isinstance(step, tuple | list) and len(step) > 1 else ("", "")
     if action == "delete" and not values:

@@ -114,6 +114,9 @@ def given(**fields: Any) -> dict[str, Any]:
 
 def query_of(fields: dict[str, Any]) -> str:
     """A query with the fields that say something."""
+    for name, value in fields.items():
+        if isinstance(value, dict):
+            raise not_a_string(name, value)
     said = [
         f"{name}={'true' if value is True else quote(str(value), safe='')}"
         for name, value in fields.items()

@@ -299,16 +299,44 @@ async def test_a_newer_node_holds_a_lease_by_a_stream() -> None:
     [
         ([("over", {"holder": "bob", "fence": 3})], starling.NotApplied, "bob holds it"),
         ([held(60), ("over", {"holder": "bob"})], starling.LeaseLost, "bob holds it"),
-        ([held(0.05)], starling.LeaseLost, "no quorum responded in time"),
+        ([held(0.05)], starling.LeaseLost, "node is down or paused, or no quorum"),
     ],
 )
 async def test_such_a_lease_is_refused_or_lost(
     events: list[Any], error: type[starling.Error], words: str
 ) -> None:
     async with fake_node(lambda *_: events) as (_, where), starling.connect(node=where) as mesh:
-        with pytest.raises(error, match=words):
+        with pytest.raises(error, match=words) as failed:
             async with mesh.lease("nightly"):
                 await asyncio.Event().wait()
+    assert failed.value.changed == ("unknown" if error is starling.LeaseLost else "no")
+
+
+async def test_a_failed_settlement_says_that_the_block_has_run() -> None:
+    granted = {"id": "r-1", "limit": "credit", "agent": "", "state": "held", "repeated": False}
+    granted |= {"amount": 10, "counted": 10, "since_at": None, "node": "", "conflicted": False}
+
+    def answer(_method: str, path: str, _fields: Any) -> Any:
+        return granted if path.endswith("reserve") else (503, {"name": "no_quorum"})
+
+    async with fake_node(answer) as (_, where), starling.connect(node=where) as mesh:
+        with pytest.raises(starling.NoQuorum, match="r-1") as failed:
+            async with mesh.reserve("credit", 10, id="r-1") as hold:
+                hold.settle(3)
+    assert (failed.value.changed, failed.value.reservation) == ("yes", "r-1")
+
+
+async def test_a_patch_of_none_and_options_as_a_prefix_are_not_sent() -> None:
+    nothing: Any = None
+    options: Any = {"top": 1}
+    async with fake_node(lambda *_: DROP) as (node, where), starling.connect(node=where) as mesh:
+        with pytest.raises(TypeError, match="patch"):
+            await mesh.patch("a", nothing)
+        with pytest.raises(TypeError, match="patch"):
+            await mesh.commit([("patch", "a", None)])
+        with pytest.raises(TypeError, match="prefix"):
+            await mesh.marks(options)
+    assert not node.asked
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,8 @@
 import { Conflict, Invalid, PolicyMalformed } from "../errors.js";
 import type * as api from "../generated/routes.js";
 import {
-  type Abortable, checkOptions, type Duration, type Fields, fieldsOf, withValue,
+  type Abortable, checkGiven, checkOptions, checkPatch, type Duration, type Fields, fieldsOf,
+  withValue,
 } from "../options.js";
 import { asStored, wellFormed } from "../values.js";
 import { type Entry, Keys, type ReadOptions, type SetOptions } from "./keys.js";
@@ -53,6 +54,8 @@ export interface VectorIndexOptions extends Abortable {
 function stepsOf(call: string, steps: readonly (WriteStep | CommitStep)[]): Fields[] {
   return steps.map((step) => {
     const fields = fieldsOf(call, step, STEP_FIELDS, ["when"]);
+    if (step.action === "set") checkGiven(call, { value: step.value });
+    if (step.action === "patch") checkPatch(call, step.value);
     if ("value" in step) fields.value ??= null;
     return { ...fields, if: "when" in step ? step.when : undefined };
   });

@@ -3,10 +3,11 @@
 // Invariants:
 //   I1  The signal of a function is aborted before another client can get its lock.
 //   I2  A lock is released only when its function has ended, or has outlasted a stopped run.
+//   I3  Once the function has run, no error of the lock says that nothing changed.
 
 import {
-  ConnectionLost, isPassing, LeaseLost, NodeUnreachable, NoQuorum, NotApplied, NotReady, TimedOut,
-  TooManyConnections, Unknown,
+  ConnectionLost, isPassing, LeaseLost, NodeUnreachable, NoQuorum, NotApplied, NotReady,
+  StarlingError, TimedOut, TooManyConnections, Unknown,
 } from "../errors.js";
 import type { ActStream, ClaimStream, HoldStream } from "../generated/routes.js";
 import { performance } from "../host.js";
@@ -19,6 +20,7 @@ import { pathOf, queryOf } from "../values.js";
 import type { Session } from "./session.js";
 
 const ABSENCES = [ConnectionLost, NodeUnreachable, NotReady, TooManyConnections];
+const LATE = "its node is down or paused, or no quorum responded in time";
 
 type Item = HoldStream | ActStream | ClaimStream;
 
@@ -49,6 +51,7 @@ export class Holding<Grant> {
   #failure?: Error; // the refusal, or the loss
   #until = Infinity;
   #isCutOff = false; // from the remote node that has renewed it
+  #isEnding = false; // so the end of the lease is no loss
   #stream?: { peer: Peer; connection: Connection };
   #cancelExpiry?: () => void;
   readonly #changed = new Condition();
@@ -76,10 +79,8 @@ export class Holding<Grant> {
       const [outcome] = await Promise.allSettled([
         (async () => work({ fence: this.#fence, signal }, grant))(),
       ]);
-      // After a blocked event loop, a renewal is still unread, or the timer is about to fire.
-      while (!this.#failure && sinceBoot() >= this.#until) await pause(1);
-      if (this.#failure) throw this.#failure;
-      await conclude?.(outcome.status === "rejected" ? { error: outcome.reason } : undefined);
+      await this.#end(() =>
+        conclude?.(outcome.status === "rejected" ? { error: outcome.reason } : undefined));
       if (outcome.status === "rejected") throw outcome.reason;
       return outcome.value;
     } finally {
@@ -87,6 +88,22 @@ export class Holding<Grant> {
       await this.#release();
       if (attempt) attempt.pins--;
       attempt?.delivery.poke();
+    }
+  }
+
+  async #end(conclude: () => Promise<void> | undefined): Promise<void> {
+    try {
+      // After a blocked event loop, a renewal is still unread, or the timer is about to fire.
+      while (!this.#failure && sinceBoot() >= this.#until) await pause(1);
+      if (this.#failure) throw this.#failure;
+      this.#isEnding = true;
+      await conclude();
+    } catch (error) {
+      if (error instanceof StarlingError) { // I3
+        if (error.changed === "no") error.changed = "unknown";
+        error.message += ` (the function has run under ${this.request.name})`;
+      }
+      throw error;
     }
   }
 
@@ -156,7 +173,7 @@ export class Holding<Grant> {
   #expireIn(ms: number): void {
     this.#cancelExpiry?.();
     this.#until = sinceBoot() + ms;
-    this.#cancelExpiry = after(ms, () => this.#fail(new TimedOut("no quorum responded in time")));
+    this.#cancelExpiry = after(ms, () => this.#fail(new TimedOut(LATE)));
   }
 
   #fail(cause: Error): void {
@@ -166,7 +183,7 @@ export class Holding<Grant> {
     const isLoss = this.#fence > 0 && !(cause instanceof LeaseLost);
     const message = `lease ${name} was lost: ${cause.message}`;
     this.#failure = isLoss ? new LeaseLost(message, details) : cause;
-    this.#working.abort(this.#failure);
+    if (!this.#isEnding) this.#working.abort(this.#failure);
     this.#close();
   }
 

@@ -5,8 +5,8 @@ import { Conflict, Invalid, KeyMissing } from "../errors.js";
 import type * as api from "../generated/routes.js";
 import { performance } from "../host.js";
 import {
-  type Abortable, checkFunction, checkOptions, type Duration, type Fields, fieldsOf, type Returns,
-  validated,
+  type Abortable, checkFunction, checkGiven, checkOptions, checkPatch, type Duration, type Fields,
+  fieldsOf, type Returns, validated, withoutMinusZero,
 } from "../options.js";
 import { scopes } from "../scope.js";
 import type { Sending } from "../transport/transport.js";
@@ -114,6 +114,7 @@ export class Keys {
     const target = (): string => "/v1/watch" + queryOf({ prefix });
     for await (const item of this.session.transport.events<api.StateStream>(target, options)) {
       for (const taken of watched.take(item.event === "state" ? item.data : undefined)) {
+        options.signal?.throwIfAborted();
         const change = taken.deleted ? await this.#leftBy(taken, watched, options) : taken;
         if (change.deleted || change.unavailable) yield change as Change<T>;
         else yield await typedEntry(change, options);
@@ -132,18 +133,21 @@ export class Keys {
 
   /** Sets a key, and returns when the write is durable on the node. */
   async set(key: string, value: unknown, options: SetOptions = {}): Promise<api.Written> {
-    const fields = { ...fieldsOf("mesh.set", options, SET_OPTIONS), value: value ?? null };
+    checkGiven("mesh.set", { value });
+    const fields = { ...fieldsOf("mesh.set", options, SET_OPTIONS), value };
     return this.session.write("PUT", pathOf("state", key), fields, options);
   }
 
   /** Replaces the whole policy. */
   async applyPolicy(policy: object, options: PolicyOptions = {}): Promise<api.Written> {
+    checkGiven("mesh.applyPolicy", { policy });
     const fields = { ...fieldsOf("mesh.applyPolicy", options, POLICY_OPTIONS), value: policy };
     return this.session.write("PUT", POLICY_PATH, fields, options);
   }
 
   /** Adds rules to the policy as a JSON merge patch, and keeps the others. */
   async mergePolicy(rules: object, options: PolicyOptions = {}): Promise<api.Written> {
+    checkPatch("mesh.mergePolicy", rules);
     const fields = { ...fieldsOf("mesh.mergePolicy", options, POLICY_OPTIONS), value: rules };
     return this.session.write("PATCH", POLICY_PATH, fields, options);
   }
@@ -162,7 +166,7 @@ export class Keys {
     key: string, amount: number | bigint = 1, options: WriteOptions & Pick<SetOptions, "ttl"> = {},
   ): Promise<api.Written> {
     const { ttl_ms, ...fields } = fieldsOf("mesh.add", options, [...WRITE_OPTIONS, "ttl"]);
-    const steps = [{ key, action: "add", amount, ttl_ms }];
+    const steps = [{ key, action: "add", amount: withoutMinusZero(amount), ttl_ms }];
     return this.session.write("POST", "/v1/state", { ...fields, steps }, options);
   }
 
@@ -322,6 +326,7 @@ class Draft {
 
   set(key: string, value: unknown, options: { ttl?: Duration } = {}): void {
     const { ttl_ms } = fieldsOf("transaction.set", options, ["ttl"], []);
+    checkGiven("transaction.set", { value });
     this.#change(key, { action: "set", value: asStored(value), ttl_ms });
   }
 

@@ -1,7 +1,7 @@
 // The calls that hold something while a function runs.
 
 import { resolve } from "node:path";
-import { ActOver, IdDiffers, Invalid, reasonOf } from "../errors.js";
+import { ActOver, IdDiffers, Invalid, reasonOf, StarlingError } from "../errors.js";
 import { Operations } from "../generated/operations.js";
 import type * as api from "../generated/routes.js";
 import {
@@ -42,7 +42,10 @@ export interface Act<Value = unknown> extends Held {
   readonly id: string;
   /** The value at the start of the act, or undefined if the key had none. */
   readonly record: Value | undefined;
-  /** The earlier acts that were interrupted. Their effects may have happened. */
+  /**
+   * The earlier acts that were interrupted. Their effects may have happened. An act that was
+   * aborted while it began can be among them, although its function never ran.
+   */
   readonly unfinished: readonly api.Act[];
   /** Replaces fields when the function returns. Null removes one. */
   set(fields: Record<string, unknown>): void;
@@ -53,7 +56,10 @@ export interface ClaimOptions extends Abortable {
   reason?: string;
   /** The project that the paths belong to. */
   project?: string;
-  /** The id of the parent claim. The default is STARLING_CLAIM. */
+  /**
+   * The id of the parent claim, which this one may overlap. The default is STARLING_CLAIM, so pass
+   * `claim.id` inside the function of another claim.
+   */
   under?: string;
   /** How long to wait for a quorum. */
   quorumTimeout?: Duration;
@@ -179,9 +185,12 @@ export class Sections extends Operations {
    * Reserves an amount of a limit while the function runs, and returns its result.
    *
    * The settlement is sent when the function ends, also if it throws. Without one, the whole amount
-   * counts as spent. `repeated` is true if an earlier call with this `id` has made the reservation.
+   * counts as spent. `repeated` is true if an earlier call with this `id` has made the reservation,
+   * and has not settled it. The function then runs again.
    *
-   * @throws LimitReached, and Invalid in a task's handler, which has `task.reserve()`.
+   * @throws LimitReached, and Invalid in a task's handler, which has `task.reserve()`. If the
+   *   settlement fails after the function has returned, the error has `changed: "yes"`, the
+   *   function's `result`, and the id of the `reservation`. Pass that to `mesh.settle()`.
    */
   async reserve<T>(
     limit: string, amount: api.Amount, work: Work<Hold & { readonly repeated: boolean }, T>,
@@ -218,6 +227,8 @@ export class Sections extends Operations {
       if (state.spent !== undefined) return this.settle(id, state.spent, { limit });
       return session.request("POST", pathOf("reservations", id, "end"), { limit }, { safe: true });
     };
+    const warn = (failure: unknown): void =>
+      session.transport.log(`the hold ${id} on ${limit} is not settled: ${reasonOf(failure)}`);
     let result: T;
     try {
       if (fields.unique && signal?.aborted) settle(0);
@@ -225,11 +236,16 @@ export class Sections extends Operations {
       const hold = { id, amount: fields.amount, repeated: repeated && !fields.unique, settle };
       result = await work(hold);
     } catch (error) {
-      await conclude().catch((failure: unknown) =>
-        session.transport.log(`the hold ${id} on ${limit} is not settled: ${reasonOf(failure)}`));
+      await conclude().catch(warn);
       throw error;
     }
-    await conclude();
+    await conclude().catch((failure: unknown) => {
+      if (state.spent === undefined) return warn(failure); // it counts in full either way
+      if (!(failure instanceof StarlingError)) throw failure;
+      failure.message += ` (the function has run; settle the reservation ${id} on ${limit} ` +
+        `with ${state.spent})`;
+      throw Object.assign(failure, { changed: "yes", reservation: id, result });
+    });
     return result;
   }
 

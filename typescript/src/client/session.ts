@@ -181,7 +181,10 @@ export class Session {
       const fields: Fields = { ...query, after: page?.last ?? query.after };
       page = await this.request<Page>("GET", path, fields, { signal });
       if (page.partial) this.transport.log(`the node says that its listing ${path} is incomplete`);
-      yield* page[member];
+      for (const item of page[member]) {
+        yield item;
+        signal?.throwIfAborted();
+      }
     } while (page.more);
   }
 }

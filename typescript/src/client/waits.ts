@@ -6,6 +6,7 @@ import {
   type Abortable, checkOptions, type Duration, type Fields, fieldsOf, type Returns, validated,
   type Valued,
 } from "../options.js";
+import { LAST_PAUSE, pause } from "../timing.js";
 import { encode, pathOf, queryOf } from "../values.js";
 import type { QuestionOptions } from "./decisions.js";
 import { hasEnded, type OfferOptions, type Skill } from "./offers.js";
@@ -139,6 +140,25 @@ export class Waits extends Sections {
     const answer = found.answer === null ? null :
       await validated(options.returns, found.answer, `the answer to question ${id}`);
     return { ...found, answer };
+  }
+
+  /** Returns the votes and outcome of a decision. */
+  async decision(
+    name: string,
+    options: Abortable & {
+      /** Waits until the decision closes, or until `timeout` has passed. */
+      wait?: boolean;
+      /** How long to keep trying. A decision that is still open then is returned. */
+      timeout?: Duration;
+    } = {},
+  ): Promise<api.Decision> {
+    const fields = fieldsOf("mesh.decision", options, ["wait", "timeout"]);
+    const [path, { wait, timeout, signal }] = [pathOf("decisions", name), options];
+    // Without a timeout, the node ends each wait at its default one.
+    for (; ; await pause(LAST_PAUSE, signal)) {
+      const found = await this.session.request<api.Decision>("GET", path, fields, { signal });
+      if (found.closed || !wait || timeout !== undefined) return found;
+    }
   }
 
   /** Yields a task, and then each change, until it has ended. */

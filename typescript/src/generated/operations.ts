@@ -3,8 +3,8 @@
 import { Batches } from "../client/batches.js";
 import type { OfferOptions } from "../client/offers.js";
 import {
-  type Abortable, checkOptions, type Duration, limitOf, milliseconds, type Returns, textOfDuration,
-  type Valued, withValue,
+  type Abortable, checkGiven, checkOptions, checkPatch, type Duration, limitOf, milliseconds,
+  type Returns, textOfDuration, type Valued, withoutMinusZero, withValue,
 } from "../options.js";
 import { pathOf } from "../values.js";
 import type * as api from "./routes.js";
@@ -104,6 +104,7 @@ export class Operations extends Batches {
     } = {},
   ): Promise<api.MatchList> {
     checkOptions("mesh.find", options, ["max", "signal"]);
+    checkGiven("mesh.find", { text });
     const fields = { q: text, max: options.max };
     return this.session.request("GET", "/v1/find", fields, { signal: options.signal });
   }
@@ -125,6 +126,7 @@ export class Operations extends Batches {
     } = {},
   ): Promise<api.SqlResult> {
     checkOptions("mesh.sql", options, ["maxRows", "timeout", "signal"]);
+    checkGiven("mesh.sql", { query });
     const fields = {
       max_rows: options.maxRows,
       parameters,
@@ -232,6 +234,7 @@ export class Operations extends Batches {
       "agent", "copies", "force", "id", "when", "ifVersion", "local", "reason", "timeout", "trace",
       "ttl", "waited", "signal",
     ]);
+    checkPatch("mesh.patch", changes);
     const fields = {
       agent: options.agent ?? this.session.signature().agent,
       copies: options.copies,
@@ -244,7 +247,7 @@ export class Operations extends Batches {
       timeout_ms: limitOf("timeout", options.timeout),
       trace: options.trace ?? this.session.signature().trace,
       ttl_ms: limitOf("ttl", options.ttl),
-      value: changes ?? null,
+      value: changes,
       waited_ms: milliseconds("waited", options.waited),
     };
     const path = pathOf("state", key);
@@ -326,6 +329,7 @@ export class Operations extends Batches {
     } = {},
   ): Promise<api.SearchHit[]> {
     checkOptions("mesh.search", options, ["exact", "k", "where", "withVectors", "signal"]);
+    checkGiven("mesh.search", { prefix, vector });
     const fields = {
       exact: options.exact,
       k: options.k,
@@ -361,7 +365,7 @@ export class Operations extends Batches {
   ): Promise<number> {
     checkOptions("mesh.mark", options, ["halfLife", "id", "signal"]);
     const fields = {
-      amount,
+      amount: withoutMinusZero(amount),
       half_life_ms: milliseconds("halfLife", options.halfLife),
       id: options.id,
     };
@@ -477,6 +481,7 @@ export class Operations extends Batches {
     } = {},
   ): Promise<api.PolicyCheck> {
     checkOptions("mesh.checkPolicy", options, ["agent", "rootSignature", "signal"]);
+    checkGiven("mesh.checkPolicy", { policy });
     const fields = {
       agent: options.agent ?? this.session.signature().agent,
       policy,
@@ -514,6 +519,7 @@ export class Operations extends Batches {
     } = {},
   ): Promise<string> {
     checkOptions("mesh.pushContract", options, ["agent", "level", "reason", "timeout", "signal"]);
+    checkGiven("mesh.pushContract", { schema });
     const fields = {
       agent: options.agent ?? this.session.signature().agent,
       level: options.level,
@@ -557,7 +563,8 @@ export class Operations extends Batches {
    */
   async checkContract(name: string, value: unknown, options: Abortable = {}): Promise<void> {
     checkOptions("mesh.checkContract", options, ["signal"]);
-    const fields = { value: value ?? null };
+    checkGiven("mesh.checkContract", { value });
+    const fields = { value };
     const path = pathOf("contracts", name, "check");
     await this.session.request("POST", path, fields, { safe: true, signal: options.signal });
   }
@@ -580,8 +587,9 @@ export class Operations extends Batches {
     } = {},
   ): Promise<api.Limit> {
     checkOptions("mesh.setLimit", options, ["per", "timeout", "unit", "signal"]);
+    checkGiven("mesh.setLimit", { amount });
     const fields = {
-      amount,
+      amount: withoutMinusZero(amount),
       per_ms: milliseconds("per", options.per),
       timeout_ms: limitOf("timeout", options.timeout),
       unit: options.unit,
@@ -649,7 +657,8 @@ export class Operations extends Batches {
     } = {},
   ): Promise<api.Reservation> {
     checkOptions("mesh.settle", options, ["limit", "signal"]);
-    const fields = { amount: spent, limit: options.limit };
+    checkGiven("mesh.settle", { spent });
+    const fields = { amount: withoutMinusZero(spent), limit: options.limit };
     const path = pathOf("reservations", id, "settle");
     return this.session.request("POST", path, fields, { safe: true, signal: options.signal });
   }
@@ -670,7 +679,12 @@ export class Operations extends Batches {
     } = {},
   ): Promise<api.Reservation> {
     checkOptions("mesh.returnAmount", options, ["id", "limit", "signal"]);
-    const fields = { amount, id: options.id ?? this.session.freshId(), limit: options.limit };
+    checkGiven("mesh.returnAmount", { amount });
+    const fields = {
+      amount: withoutMinusZero(amount),
+      id: options.id ?? this.session.freshId(),
+      limit: options.limit,
+    };
     const path = pathOf("reservations", reservation, "return");
     return this.session.request("POST", path, fields, { safe: true, signal: options.signal });
   }
@@ -693,9 +707,10 @@ export class Operations extends Batches {
     } = {},
   ): Promise<api.Limit> {
     checkOptions("mesh.reconcileLimit", options, ["stopped", "timeout", "signal"]);
+    checkGiven("mesh.reconcileLimit", { node, spent });
     const fields = {
       node,
-      spent,
+      spent: withoutMinusZero(spent),
       stopped: options.stopped,
       timeout_ms: limitOf("timeout", options.timeout),
     };
@@ -808,12 +823,13 @@ export class Operations extends Batches {
     } = {},
   ): Promise<api.Register> {
     checkOptions("mesh.registerCas", options, ["ifVersion", "id", "remove", "timeout", "signal"]);
+    checkGiven("mesh.registerCas", { value });
     const fields = {
       expected: options.ifVersion,
       operation: options.id ?? this.session.freshId(),
       remove: options.remove,
       timeout_ms: limitOf("timeout", options.timeout),
-      value: value ?? null,
+      value,
     };
     const path = pathOf("registers", name);
     return this.session.request("POST", path, fields, { safe: true, signal: options.signal });
@@ -856,6 +872,7 @@ export class Operations extends Batches {
     } = {},
   ): Promise<api.Register> {
     checkOptions("mesh.registerSettle", options, ["timeout", "signal"]);
+    checkGiven("mesh.registerSettle", { id });
     const fields = { operation: id, timeout_ms: limitOf("timeout", options.timeout) };
     const path = pathOf("registers", name, "settle");
     return this.session.request("POST", path, fields, { safe: true, signal: options.signal });
@@ -909,6 +926,7 @@ export class Operations extends Batches {
     } = {},
   ): Promise<api.Decision> {
     checkOptions("mesh.propose", options, ["electors", "timeout", "within", "signal"]);
+    checkGiven("mesh.propose", { question, choices, statusQuo });
     const fields = {
       electors: options.electors,
       options: choices,
@@ -939,6 +957,7 @@ export class Operations extends Batches {
     } = {},
   ): Promise<api.Decision> {
     checkOptions("mesh.vote", options, ["agent", "reason", "timeout", "signal"]);
+    checkGiven("mesh.vote", { option });
     const fields = {
       agent: options.agent ?? this.session.signature().agent,
       option,
@@ -947,22 +966,6 @@ export class Operations extends Batches {
     };
     const path = pathOf("decisions", name, "votes");
     return this.session.request("POST", path, fields, { signal: options.signal });
-  }
-
-  /** Returns the votes and outcome of a decision. */
-  async decision(
-    name: string,
-    options: Abortable & {
-      /** Wait until the decision closes. */
-      wait?: boolean;
-      /** How long to keep trying. */
-      timeout?: Duration;
-    } = {},
-  ): Promise<api.Decision> {
-    checkOptions("mesh.decision", options, ["wait", "timeout", "signal"]);
-    const fields = { wait: options.wait, timeout_ms: limitOf("timeout", options.timeout) };
-    const path = pathOf("decisions", name);
-    return this.session.request("GET", path, fields, { signal: options.signal });
   }
 
   /**
@@ -1053,9 +1056,10 @@ export class Operations extends Batches {
     } = {},
   ): Promise<api.HumanQuestion> {
     checkOptions("mesh.answerQuestion", options, ["agent", "reason", "signal"]);
+    checkGiven("mesh.answerQuestion", { answer });
     const fields = {
       agent: options.agent ?? this.session.signature().agent,
-      answer: answer ?? null,
+      answer,
       reason: options.reason,
     };
     const path = pathOf("questions", id, "answer");
@@ -1100,6 +1104,7 @@ export class Operations extends Batches {
    */
   async resetGroup(group: string, from: string, options: Abortable = {}): Promise<void> {
     checkOptions("mesh.resetGroup", options, ["signal"]);
+    checkGiven("mesh.resetGroup", { from });
     const fields = { from };
     const path = pathOf("groups", group, "reset");
     await this.session.request("POST", path, fields, { signal: options.signal });
@@ -1150,6 +1155,7 @@ export class Operations extends Batches {
    */
   async dropDeadEvent(group: string, place: string, options: Abortable = {}): Promise<void> {
     checkOptions("mesh.dropDeadEvent", options, ["signal"]);
+    checkGiven("mesh.dropDeadEvent", { place });
     const fields = { place };
     const path = pathOf("groups", group, "drop");
     await this.session.request("POST", path, fields, { signal: options.signal });
@@ -1245,6 +1251,7 @@ export class Operations extends Batches {
     checkOptions("mesh.getFeature", options, [
       "maxAge", "timeout", "orStale", "parent", "trace", "returns", "signal",
     ]);
+    checkGiven("mesh.getFeature", { subject });
     const fields = {
       subject,
       max_age_ms: milliseconds("maxAge", options.maxAge),
@@ -1318,6 +1325,7 @@ export class Operations extends Batches {
     options: Abortable = {},
   ): Promise<boolean> {
     checkOptions("mesh.removeFeatureValue", options, ["signal"]);
+    checkGiven("mesh.removeFeatureValue", { subject });
     const fields = { subject };
     const path = pathOf("features", name, "value");
     const response = await this.session.request<api.FeatureRemoved>(
@@ -1451,6 +1459,7 @@ export class Operations extends Batches {
     options: Abortable & Returns<T> = {},
   ): Promise<Valued<api.TaskStep, T>> {
     checkOptions("mesh.taskStep", options, ["returns", "signal"]);
+    checkGiven("mesh.taskStep", { name });
     const fields = { name };
     const path = pathOf("tasks", task, "step");
     const response = await this.session.request<api.TaskStep>(
@@ -1556,6 +1565,7 @@ export class Operations extends Batches {
     checkOptions("mesh.bids", options, [
       "agent", "bidWithin", "prefer", "require", "trace", "signal",
     ]);
+    checkGiven("mesh.bids", { skill });
     const fields = {
       agent: options.agent ?? this.session.signature().agent,
       bid_within_ms: milliseconds("bidWithin", options.bidWithin),
@@ -1678,6 +1688,7 @@ export class Operations extends Batches {
       "agent", "attempts", "catchUp", "cron", "within", "every", "overlap", "prefer", "priority",
       "require", "runLimit", "tz", "signal",
     ]);
+    checkGiven("mesh.schedule", { skill });
     const fields = {
       agent: options.agent ?? this.session.signature().agent,
       attempts: options.attempts,
@@ -1688,7 +1699,7 @@ export class Operations extends Batches {
       overlap: options.overlap,
       payload,
       prefer: options.prefer,
-      priority: options.priority,
+      priority: withoutMinusZero(options.priority),
       require: options.require,
       run_limit_ms: limitOf("runLimit", options.runLimit),
       skill,

@@ -155,6 +155,7 @@ export class Transport {
         this.#isAway = false;
         yield next.value as E;
       }
+      signal?.throwIfAborted();
       if (peer.isStale?.(next.value, request)) throw new Broken();
       documentIn(next.value);
     } catch (error) {
