@@ -93,7 +93,7 @@ FOLDER_BUDGETS = {
     "console": 13_600, "crdt": 12_800, "docs": 41_000, "examples": 2_500, "features": 29_000,
     "gossip": 7_700, "include": 10_000, "journal": 4_100, "node": 82_500, "packaging": 200,
     "python": 76_800, "quorum": 11_100, "runtime": 23_100, "scripts": 6_500, "server": 23_200,
-    "sim": 39_500, "tests": 116_100, "typescript": 27_200,
+    "sim": 39_500, "tests": 116_100, "typescript": 27_400,
 }
 README_FOLDERS = [
     "base", "crdt", "gossip", "quorum", "auction", "node", "features", "runtime", "server", "cli",

@@ -301,7 +301,7 @@ const std::vector<Route> agreement_route_table{
      "Decision",
      "returns the votes and outcome of a decision",
      get_decision,
-     {{"wait", "wait until the decision closes", Field::flag}, timeout_field},
+     {{"wait", "wait until the decision closes, or timeout_ms passes", Field::flag}, timeout_field},
      Answer::late},
     {"POST",
      "/v1/decisions/{decision}",
