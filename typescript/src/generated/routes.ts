@@ -1088,7 +1088,7 @@ export type Decision = {
   question: string;
   /** The question in the human inbox, if the vote was escalated. */
   question_id?: string | null;
-  /** The time until the decision closes. */
+  /** The voting period of a proposal, or the rest of the stage of a vote. 0 once closed. */
   remaining_ms: number;
   /** The round to which `votes` and `missing` belong. */
   round?: number;
@@ -4749,7 +4749,7 @@ export interface Routes {
       decision: string;
     };
     query: {
-      /** wait until the decision closes */
+      /** wait until the decision closes, or timeout_ms passes */
       wait?: boolean;
       /** how long to keep trying */
       timeout_ms?: number;
