@@ -39,6 +39,17 @@ bool is_valid(const Report& report) {
            std::ranges::none_of(report.hops, is_too_long);
 }
 
+// Whether half of the peer's neighbours, and at least two, have stopped hearing it.
+bool is_widely_lost(const HopMap& map, Prefix peer) {
+    const auto entry = map.entries().find(peer);
+    if (entry == map.entries().end()) return false;
+    const std::vector<ReportedHop>& hops = entry->second.report.hops;
+    const auto lost = std::ranges::count_if(hops, [&](const ReportedHop& hop) {
+        return map.entries().contains(hop.peer) && map.named(hop.peer, peer) == nullptr;
+    });
+    return lost >= 2 && 2 * lost >= std::ssize(hops);
+}
+
 }  // namespace
 
 Hops::Hops(const RouterSetup& setup, const RouterHost& host, const Links& links, Seals& seals,
@@ -233,7 +244,9 @@ void Hops::lose(const NodeId& peer, Hop& hop, BootTime now) {
 void Hops::expire(bool has_backlog, BootTime now, Effects& out) {
     for (auto& [peer, hop] : hops_) {
         if (!hop.answers) continue;
-        const BootTime silent_at = hop.next_beat + hop.round_trip + patience(peer);
+        // A link's earlier stalls do not explain a silence that the other neighbours notice too.
+        const Duration wait = is_widely_lost(map_, peer.prefix()) ? beat_patience : patience(peer);
+        const BootTime silent_at = hop.next_beat + hop.round_trip + wait;
         if (now < silent_at || has_backlog) {
             look_by(silent_at);
             continue;
