@@ -2,6 +2,7 @@
 #include "server/tools/tools.hpp"
 
 #include "server/common/words.hpp"
+#include "server/documents/fields.hpp"
 #include <starling/question.hpp>
 
 namespace starling::cli {
