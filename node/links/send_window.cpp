@@ -6,6 +6,9 @@ namespace starling::node {
 namespace {
 
 constexpr Duration window_halves_after = std::chrono::seconds{1};
+// Two connections that share a link of 64 kbit/s delay each other by less. Trying a larger window
+// there would only double the wait of their heartbeats.
+constexpr Duration distance_min = 2 * SendWindow::ambient_max;
 
 }  // namespace
 
@@ -47,7 +50,7 @@ void SendWindow::resize(Duration took, Duration least_round_trip) {
     // The delay of a full link varies, and its chance falls must not pass for distance.
     const bool is_steady = std::chrono::abs(delay - least_delay_) < allowed_delay;
     least_delay_ = size_ == bytes_min ? delay : std::min(least_delay_, delay);
-    const bool is_distance = least_delay_ > ambient_max && is_steady;
+    const bool is_distance = least_delay_ > distance_min && is_steady;
     if (is_distance || (delay - ambient_ < allowed / 2 && ambient_ < allowed / 2)) {
         size_ = std::min(2 * size_, bytes_max);
         return;
