@@ -324,7 +324,9 @@ void Custodian::look_later(const Custody& entry, bool heard_runner, BootTime now
 // Two nodes were offered one key, and each may have given in to the other: does anybody run it?
 void Custodian::ask_soon(const Custody& entry, BootTime now) {
     if (entry.accepted || orphans_.contains(entry.record.id)) return;
-    timers_.bring_forward(entry.record.id, now + 2 * timing_.joint_within);
+    // The wait grows with the round trip, whose estimate can be seconds after a peer's pause.
+    const Duration wait = std::min(2 * timing_.joint_within, timing_.duty);
+    timers_.bring_forward(entry.record.id, now + wait);
 }
 
 void Custodian::adopt_soon(const Custody& entry, BootTime now) {
