@@ -42,7 +42,7 @@ public:
     static constexpr std::size_t short_bytes = 1024;  // such a frame or rest is never cut
     static constexpr Duration backlog_period = std::chrono::milliseconds{400};
 
-    // What leaves next: a frame, or a fragment of it.
+    // The next frame or fragment to send.
     struct Part {
         Frame* frame = nullptr;
         std::size_t offset = 0;

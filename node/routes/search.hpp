@@ -1,4 +1,4 @@
-// Whom to dial directly: the peers of routed links, and with a map those that would improve it.
+// Chooses the peers to dial directly: routed peers, and those that would improve the map.
 //
 // Invariants:
 //   I1  At most `dials_max` of its dials are open, apart from those to lost hops.

@@ -50,7 +50,7 @@ public:
     // False: no room (EAGAIN) or no connection; the message is still the caller's.
     [[nodiscard]] bool send(Message& message) { return socket_.send(message); }
 
-    // What the kernel knows of the connection.
+    // The kernel's statistics of the connection.
     struct Progress {
         std::uint64_t acknowledged = 0;  // bytes, with those of the handshake
         Duration least_round_trip{};
