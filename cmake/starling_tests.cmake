@@ -8,7 +8,8 @@ include_guard()
 #
 # A test that needs more than the program gets the label `compiled`; scripts/test starts the others
 # first. The target tests_<label> builds what the tests with that label need, and tests_default
-# what those without the label `gate` need.
+# what those without the label `gate` need. The label `core` marks the C++ tests of the components
+# below the node, which do not need the program.
 
 if(STARLING_BUILD_TESTS)
   include(${PROJECT_SOURCE_DIR}/tests/gate_only.cmake)
@@ -63,7 +64,7 @@ function(starling_test_properties name labels timeout)
   foreach(label IN LISTS groups)
     if(NOT TARGET tests_${label})
       add_custom_target(tests_${label})
-      if(TARGET starling_program)
+      if(TARGET starling_program AND NOT label STREQUAL core)
         add_dependencies(tests_${label} starling_program)
       endif()
     endif()
@@ -219,6 +220,9 @@ function(starling_test name)
   get_target_property(libraries ${test_PROGRAM} LINK_LIBRARIES)
   if(NOT starling_runtime IN_LIST libraries)
     list(APPEND test_LABELS clockless)
+  endif()
+  if(NOT starling_node IN_LIST libraries)
+    list(APPEND test_LABELS core)
   endif()
   starling_selection(selection ${test_PROGRAM} ${test_SOURCES})
   add_test(NAME ${name} COMMAND ${starling_launcher} ${name}
