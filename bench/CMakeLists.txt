@@ -30,6 +30,12 @@ set_target_properties(bench_console_load PROPERTIES OUTPUT_NAME console_load CXX
 target_compile_options(bench_console_load PRIVATE -Wall -Wextra -Wpedantic)
 target_link_libraries(bench_console_load PRIVATE starling::starling Threads::Threads)
 
+add_executable(bench_wide EXCLUDE_FROM_ALL wide_parts/cpp_client.cpp)
+set_target_properties(bench_wide PROPERTIES OUTPUT_NAME wide CXX_EXTENSIONS OFF
+  RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bench)
+target_compile_options(bench_wide PRIVATE -Wall -Wextra -Wpedantic)
+target_link_libraries(bench_wide PRIVATE starling::starling Threads::Threads)
+
 if(TARGET warehouse_floor)
   add_executable(bench_robots EXCLUDE_FROM_ALL robots.cpp)
   set_target_properties(bench_robots PROPERTIES OUTPUT_NAME robots CXX_EXTENSIONS OFF
