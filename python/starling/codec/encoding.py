@@ -28,6 +28,7 @@ from .models import lost_fields
 LEVELS = 32  # more than a node accepts
 
 _PLAIN = {str, int, float, bool, bytes, type(None)}
+_TEXT = {str}
 _SCALARS = (Enum, date, time, timedelta, UUID, Decimal, PurePath)
 
 _sorts_sets: ContextVar[bool] = ContextVar("starling_sorts_sets")
@@ -61,27 +62,44 @@ def adapter_of(kind: Any) -> Any:
     return importlib.import_module("pydantic").TypeAdapter(kind)
 
 
+@functools.lru_cache(maxsize=1024)
+def _field_names(kind: Any) -> tuple[str, ...] | None:
+    """The fields of a dataclass that has no conversion of its own, and None for other types."""
+    has_own = is_model(kind) or issubclass(kind, Enum) or hasattr(kind, "_starling_plain")
+    if has_own or not dataclasses.is_dataclass(kind):
+        return None
+    return tuple(each.name for each in dataclasses.fields(kind))
+
+
 def plain(value: Any, levels: int = LEVELS) -> Any:
     """Converts a typed value and all that it contains. It leaves unsupported parts unchanged.
 
     Sets become lists, and keys such as integers and UUIDs become strings: the annotation of their
     field restores them.
     """
-    kind = type(value)
+    kind: Any = type(value)
     if kind in _PLAIN:
         return value
     if levels == 0:
         raise TooDeep
     levels -= 1
+    if kind is list:
+        return [item if type(item) in _PLAIN else plain(item, levels) for item in value]
+    if kind is dict and _TEXT.issuperset(map(type, value)):
+        return {k: v if type(v) in _PLAIN else plain(v, levels) for k, v in value.items()}
+    if (names := _field_names(kind)) is not None:
+        return {n: v if type(v := getattr(value, n)) in _PLAIN else plain(v, levels) for n in names}
+    return _plain_of_other(value, levels)
+
+
+def _plain_of_other(value: Any, levels: int) -> Any:
+    kind = type(value)
     if is_model(kind):
         return _dumped(value, levels)
     if isinstance(value, Enum):
         return plain(value.value, levels)
     if hasattr(kind, "_starling_plain"):
         return plain(value._starling_plain(), levels)
-    if dataclasses.is_dataclass(kind):
-        fields = dataclasses.fields(kind)
-        return {each.name: plain(getattr(value, each.name), levels) for each in fields}
     if isinstance(value, list | tuple | deque):
         return [plain(item, levels) for item in value]
     if isinstance(value, Mapping):

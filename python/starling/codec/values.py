@@ -88,11 +88,11 @@ def to_json(value: Any) -> bytes:
     and NumberInexact, TextNotUtf8 or ValueTooDeep. A tuple is sent as a list.
     """
     long_texts: list[str] = []
-    if _is_plain((value,), _REQUEST_LEVELS, long_texts):
-        try:
-            return (_encode_long if long_texts else _encode)(value).encode()
-        except ValueError:
-            pass  # infinities, NaN and surrogates need the slow path
+    try:
+        spelt = _spelt(value, (), _REQUEST_LEVELS, long_texts)
+        return (_encode_long if long_texts else _encode)(spelt).encode()
+    except ValueError:
+        pass  # infinities, NaN and surrogates need the slow path
     return _encode_long(_spelt(value, ())).encode()
 
 
@@ -142,8 +142,15 @@ def _looks_like_form(value: dict[Any, Any]) -> bool:
     return len(value) == 1 and not _FORMS.isdisjoint(value)
 
 
-def _spelt(value: Any, path: _Path, levels: int = _REQUEST_LEVELS) -> Any:
-    """The value with forms where JSON has no word. `path` leads to it, for error messages."""
+def _spelt(
+    value: Any, path: _Path, levels: int = _REQUEST_LEVELS, long_texts: list[str] | None = None
+) -> Any:
+    """The value with forms where JSON has no word. `path` leads to it, for error messages.
+
+    With `long_texts`, the parts that pass _is_plain() are left to the encoder, which may fail.
+    """
+    if long_texts is not None and _is_plain((value,), levels - len(path), long_texts):
+        return value
     match value:
         case bytes() | bytearray() | memoryview():
             return {"$base64": b64encode(bytes(value)).decode()}
@@ -167,10 +174,10 @@ def _spelt(value: Any, path: _Path, levels: int = _REQUEST_LEVELS) -> Any:
         case list() if _is_finite_floats(value):
             return value
         case list() | tuple():
-            return [_spelt(item, (*path, index), levels) for index, item in enumerate(value)]
+            return [_spelt(item, (*path, n), levels, long_texts) for n, item in enumerate(value)]
         case dict():
-            return _spelt_map(value, path, levels)
-    return _spelt(_converted(value, path), path, levels)
+            return _spelt_map(value, path, levels, long_texts)
+    return _spelt(_converted(value, path), path, levels, long_texts)
 
 
 def _is_finite_floats(items: list[Any]) -> bool:
@@ -199,7 +206,9 @@ def _too_deep(path: _Path) -> ValueTooDeep:
     )
 
 
-def _spelt_map(value: dict[Any, Any], path: _Path, levels: int) -> Any:
+def _spelt_map(
+    value: dict[Any, Any], path: _Path, levels: int, long_texts: list[str] | None
+) -> Any:
     pairs = []
     for key, item in value.items():
         if not isinstance(key, str):
@@ -207,7 +216,7 @@ def _spelt_map(value: dict[Any, Any], path: _Path, levels: int) -> Any:
                 f"the map key {key!r:.60} in {_where(path)} has the type {type(key).__name__}: "
                 "map keys must be strings, convert it with str()"
             )
-        pairs.append((_spelt_text(key), _spelt(item, (*path, key), levels)))
+        pairs.append((_spelt_text(key), _spelt(item, (*path, key), levels, long_texts)))
     texts = [key for key, _ in pairs if isinstance(key, str)]
     if len(set(texts)) < len(texts):
         raise TextNotUtf8(
