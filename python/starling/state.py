@@ -218,8 +218,8 @@ class State(StateReads):
             if not (first := await self._record_at(key, version)) and "values" in repeated:
                 return Record(key, repeated["values"][0], version, self.agent, reason or "")
             return first or await self.get(key)
-        value = changed_value(record.value, change)
-        if record and is_identical(value, record.value) and may_skip:
+        value, sent = changed_value(record.value, change)
+        if record and may_skip and is_identical(value, record.value):
             if more.get("local"):
                 return record
             # This replica may be stale, and then the update is not a no-op.
@@ -235,7 +235,7 @@ class State(StateReads):
         if record.expires_at is not None:
             fields["derived"] = True  # keeps the expiry time
         fields = self._signed(reason, more | fields)
-        fields |= {"value": value, "if_version": record.version or ""}
+        fields |= {"value": sent, "if_version": record.version or ""}
         try:
             version = await self._write("PUT", path_of("state", key), fields)
         except Conflict as refusal:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import inspect
 import secrets
 import time
@@ -14,7 +13,7 @@ from .client.first_values import values_in_history
 from .client.state_fields import patch_of, ttl_field
 from .client.state_reads import _typed
 from .codec.decoding import shape_of
-from .codec.stored import as_stored, is_identical
+from .codec.stored import as_stored, copy_of, is_identical
 from .durations import Duration, in_seconds
 from .errors import Conflict, Error, Invalid
 from .fences import refuse_fence
@@ -242,7 +241,7 @@ def _key_list(keys: Iterable[str]) -> list[str]:
 
 
 def _new_values(records: list[Record[Any]], change: Callable[..., Any]) -> list[Any]:
-    values = change(*[copy.deepcopy(record.value) for record in records])
+    values = change(*[copy_of(record.value) for record in records])
     if not isinstance(values, tuple | list) or len(values) != len(records):
         raise Invalid(
             f"the function given to transact() returned {values!r:.60}",

@@ -173,7 +173,7 @@ async def before_tool(task: Task[Any]) -> None:
     log = task._log
 
     async def store() -> None:
-        await log._executor._store({"name": TOOLS, "value": None, "took_ms": 0})
+        await log._executor._store({"name": TOOLS, "value": None, "took_ms": 0}, None)
 
     async def bind() -> None:
         if log not in _bindings and TOOLS not in log.recorded:  # parallel calls share the write

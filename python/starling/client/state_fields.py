@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from ..codec.stored import as_stored, is_identical
+from ..codec.stored import as_stored, copy_of, is_identical
+from ..codec.values import prepared
 from ..durations import Duration, in_seconds
 from ..errors import Invalid
 from ..fences import Fence, refuse_fence
@@ -86,12 +86,13 @@ def ttl_field(ttl: Duration | None) -> dict[str, Any]:
     return {"ttl_ms": max(1, length)}
 
 
-def changed_value(value: Any, change: Callable[[Any], Any]) -> Any:
-    argument = copy.deepcopy(value)
+def changed_value(value: Any, change: Callable[[Any], Any]) -> tuple[Any, Any]:
+    """The new value as a reader would get it, and what stands for it in a request."""
+    argument = copy_of(value)
     result = change(argument)
     if result is None and not is_identical(as_stored(argument), value):
         raise Invalid(
             "the function given to update() modified its argument but returned None",
             "return the modified value; returning None would store null",
         )
-    return as_stored(result)
+    return prepared(result) or (as_stored(result),) * 2

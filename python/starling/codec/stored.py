@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import marshal
 from typing import Any
 
 from ..named_errors import NumberInexact, ValueTooDeep, ValueTooLong
@@ -16,14 +17,34 @@ def as_stored(value: Any) -> Any:
     return from_json(to_json(value))
 
 
+def copy_of(stored: Any) -> Any:
+    """A deep copy of a value that a node has returned, in a fraction of the time of deepcopy()."""
+    return marshal.loads(marshal.dumps(stored))
+
+
 def is_identical(a: Any, b: Any) -> bool:
     """Compares stored values. Unlike ==, it tells 1 from 1.0 and True, and 0.0 from -0.0."""
+    return _may_be_identical(a, b) and _is_identical(a, b)
+
+
+def _may_be_identical(a: Any, b: Any) -> bool:
+    """Finds most differences quickly. It enters only unequal parts, which may differ by a NaN."""
+    if a == b:
+        return True
+    if isinstance(a, dict) and isinstance(b, dict):
+        return a.keys() == b.keys() and all(_may_be_identical(a[key], b[key]) for key in a)
+    if isinstance(a, list) and isinstance(b, list):
+        return len(a) == len(b) and all(map(_may_be_identical, a, b))
+    return bool(a != a)
+
+
+def _is_identical(a: Any, b: Any) -> bool:
     if type(a) is not type(b):
         return False
     if isinstance(a, dict):
-        return a.keys() == b.keys() and all(is_identical(a[key], b[key]) for key in a)
+        return a.keys() == b.keys() and all(_is_identical(a[key], b[key]) for key in a)
     if isinstance(a, list):
-        return len(a) == len(b) and all(map(is_identical, a, b))
+        return len(a) == len(b) and all(map(_is_identical, a, b))
     return bool(a.hex() == b.hex() if isinstance(a, float) else a == b)
 
 

@@ -47,13 +47,21 @@ class PlainList(list[Any]):
     __slots__ = ()
 
 
-_CHECKED = {float, bool, type(None), PlainList}
+class Encoded(str):
+    """The JSON of a value, which to_json() inserts as it is. Only prepared() makes one."""
+
+    __slots__ = ()
+
+
+_UNLIMITED = {float, bool, type(None)}
+_CHECKED = {*_UNLIMITED, PlainList}
+_BUILT_IN = (str, int, float, bytes, bytearray, list, tuple, dict)
 
 
 def _quoted(text: str) -> str:
     """Equals encode_basestring(), which is slow for a long string with few escapes."""
     if len(text) < LONG_TEXT or type(text) is not str or not text.isascii():
-        return encode_basestring(text)
+        return text if type(text) is Encoded else encode_basestring(text)
     if escaped := text.encode().translate(None, _UNESCAPED):
         if 16 * len(escaped) > len(text) or escaped.translate(None, _USUAL_ESCAPES):
             return encode_basestring(text)
@@ -79,6 +87,7 @@ def _encoder(quote: Callable[[str], str]) -> Callable[[Any], str]:
 
 
 _encode, _encode_long = _encoder(encode_basestring), _encoder(_quoted)
+_CAN_INSERT = _encode_long(Encoded("0")) == "0"
 
 
 def to_json(value: Any) -> bytes:
@@ -94,6 +103,53 @@ def to_json(value: Any) -> bytes:
     except ValueError:
         pass  # infinities, NaN and surrogates need the slow path
     return _encode_long(_spelt(value, ())).encode()
+
+
+def prepared(value: Any) -> tuple[Any, Encoded] | None:
+    """A copy of the value as a node returns it, with sorted keys, and the JSON of that copy.
+
+    Returns None for a value that needs a form or may be refused, which is left to to_json().
+    """
+    long_texts: list[str] = []
+    try:
+        copy = _sorted_copy(value, LEVELS_MAX, long_texts)
+        text = (_encode_long if long_texts else _encode)(copy)
+        if not text.isascii():
+            text.encode()  # without surrogates, characters have the order of their bytes
+    except (TypeError, ValueError, TooDeep):
+        return None
+    return (copy, Encoded(text)) if _CAN_INSERT else None
+
+
+def _sorted_copy(value: Any, levels: int, long_texts: list[str]) -> Any:
+    """Raises TypeError for a part that JSON does not keep, unless the encoder fails on it too."""
+    kind = type(value)
+    if kind is dict and levels:
+        copy = {}
+        for key in sorted(value):
+            if type(key) is not str or key in _FORMS:
+                raise TypeError
+            item = value[key]
+            kind = type(item)
+            if (kind is str and len(item) < LONG_TEXT) or (
+                kind is int and _INT_MIN <= item <= _INT_MAX
+            ):
+                copy[key] = item  # the usual members need no call
+            else:
+                copy[key] = _sorted_copy(item, levels - 1, long_texts)
+        return copy
+    if (kind is list or kind is tuple) and levels:
+        levels -= 1
+        return [x if type(x) is float else _sorted_copy(x, levels, long_texts) for x in value]
+    if kind in _UNLIMITED or (kind is int and _INT_MIN <= value <= _INT_MAX):
+        return value
+    if kind is str:
+        if len(value) >= LONG_TEXT:
+            long_texts.append(value)
+        return value
+    if isinstance(value, _BUILT_IN) or not is_typed(value):
+        raise TypeError
+    return _sorted_copy(plain(value), levels, long_texts)
 
 
 def snapshot(name: str, value: Any) -> Any:
@@ -132,7 +188,10 @@ def _is_plain(items: Iterable[Any], levels: int, long_texts: list[str]) -> bool:
                     return False
             item = item.values()
         elif kind is not list:
-            return False
+            if kind is not Encoded:
+                return False
+            long_texts.append(item)
+            continue
         if levels == 0 or (item and not _is_plain(item, levels - 1, long_texts)):
             return False
     return True

@@ -58,4 +58,4 @@ class Ownership:
         """A draining worker would hand the task over at Task.step, and lose the node's result."""
         if self._is_stored and name not in self._log.recorded:
             self._log.note("began", name, value=given(repeatable=repeatable))
-            await self._log._executor._store({"name": name, "value": None, "took_ms": 0})
+            await self._log._executor._store({"name": name, "value": None, "took_ms": 0}, None)

@@ -17,7 +17,7 @@ from . import step_ids, step_pools
 from .closing import TO_THREAD, LateWork
 from .delivery import STEPS_LOOK, Call, Link
 from .enclosing import started_by
-from .step_values import as_replayed, may_pass, typed_result
+from .step_values import may_pass, replayed_and_sent, typed_result
 
 
 class StepExecutor:
@@ -43,16 +43,17 @@ class StepExecutor:
                 has_returned = True
             finally:
                 self._delivery.returned(call)
-            value = as_replayed(f"step {name}: result", shape.whole(result) if shape else result)
+            whole = shape.whole(result) if shape else result
+            value, sent = replayed_and_sent(f"step {name}: result", whole)
             typed = None if shape is None else typed_result(name, value, shape)
             took_ms = int(1000 * (time.monotonic() - began))
-            fields = {"name": name, "value": value, "took_ms": took_ms}
+            fields = {"name": name, "value": sent, "took_ms": took_ms}
             try:
                 if call.follows_wait:
                     await self._delivery.let_waits_pass(call)
-                call.outcome = await self._store(fields)
+                call.outcome = await self._store(fields, value)
             except asyncio.CancelledError:
-                self._store_anyway(call, fields)
+                self._store_anyway(call, fields, value)
                 raise
         except Exception as error:
             call.outcome, call.is_unfit = error, has_returned and not may_pass(error)
@@ -84,9 +85,9 @@ class StepExecutor:
             call.is_in_function = False
             step_ids.reset(token)
 
-    async def _store(self, fields: Document) -> Document:
+    async def _store(self, fields: Document, value: Any) -> Document:
         name = fields["name"]
-        self.sent[name] = fields["value"]
+        self.sent[name] = value
         try:
             await self._link.store("step", fields)
         except Error as error:
@@ -94,16 +95,16 @@ class StepExecutor:
                 self.sent.pop(name, None)
             raise
         self.sent.pop(name, None)
-        step = self._recorded[name] = {"name": name, "kind": "step", "value": fields["value"]}
+        step = self._recorded[name] = {"name": name, "kind": "step", "value": value}
         return step
 
-    def _store_anyway(self, call: Call, fields: Document) -> None:
+    def _store_anyway(self, call: Call, fields: Document, value: Any) -> None:
         """The effect of a cancelled step has happened, so a later try must not repeat it."""
 
         async def store() -> None:
             await asyncio.sleep(STEPS_LOOK)  # a failing handler first drops its unsent gave_up
             with suppress(Error):
-                await self._store(fields)
+                await self._store(fields, value)
 
         def forget(_: object) -> None:
             del self._delivery.running[work]

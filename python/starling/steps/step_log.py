@@ -36,7 +36,7 @@ from .delivery import Call, Link
 from .enclosing import enclosing_step, is_thread_of_step
 from .misled import check_next_try, end_if_misled, refusal
 from .step_execution import StepExecutor
-from .step_values import as_replayed, check_name, pending_ms, steps_in, typed_result
+from .step_values import check_name, pending_ms, replayed_and_sent, steps_in, typed_result
 from .stored_errors import replayed_error, stored_error
 
 SIGNALS = (Retry, Reject, Decline)  # they are meant for the task, so a step does not retry them
@@ -190,7 +190,7 @@ class StepLog:
         return await self.wait(given, kind, fields, read, shape) if result is _AGAIN else result
 
     async def save(self, state: Any) -> None:
-        value = as_replayed("state", state)
+        value, sent = replayed_and_sent("state", state)
         await self.link.check()
         self._refuse_if_ended()
         self.require_key("task.save")
@@ -202,8 +202,8 @@ class StepLog:
             self._saving = self._saving or asyncio.Lock()
             async with self._saving:
                 await self._delivery.let_cancellations_act()
-                self._saves.append(to_json(value))
-                await self.link.store("save", {"value": value})
+                self._saves.append(to_json(sent))
+                await self.link.store("save", {"value": sent})
                 self.saved, self._saves = value, self._saves[-1:]
         finally:
             del self._delivery.running[work]
@@ -213,7 +213,7 @@ class StepLog:
     def name_of_call(self, skill: str, payload: Any) -> str:
         """Names a subtask, or a step of a framework. Equal calls are numbered in their order.
 
-        The payload must come from as_replayed(). Stored tasks depend on the form of the name.
+        The payload must come from step_values.py. Stored tasks depend on the form of the name.
         """
         inside = enclosing_step()
         numbered = self._numbering.name

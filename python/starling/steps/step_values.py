@@ -8,7 +8,7 @@ from typing import Any
 
 from ..codec.decoding import decoded
 from ..codec.shapes import Shape
-from ..codec.values import UNFIT, from_json, snapshot, to_json
+from ..codec.values import UNFIT, from_json, prepared, snapshot, to_json
 from ..errors import Error, ValueMismatch
 from ..named_errors import StepMalformed, StepsFull, ValueTooLong
 from ..records import Document
@@ -45,22 +45,29 @@ async def awaited(value: Any) -> Any:
 
 def as_replayed(what: str, value: Any) -> Any:
     """A copy of the value as a node returns it, which also sorts the keys of maps."""
+    return replayed_and_sent(what, value)[0]
+
+
+def replayed_and_sent(what: str, value: Any) -> tuple[Any, Any]:
+    """as_replayed(), and what stands for it in requests and digests without another encoding."""
     kind = type(value)
     is_text = kind is str and len(value) < 1024 and value.isascii()
     if is_text or value is None or kind is bool or (kind is int and value.bit_length() < 64):
-        return value  # these come back as they are
+        return value, value  # these come back as they are
+    if (both := prepared(value)) and 4 * len(both[1]) <= JSON_MAX:  # a character has up to 4 bytes
+        return both
     text = None
     with suppress(*UNFIT):
         text = to_json(value)
     if text is None:
-        return snapshot(what, value)  # raises the error again, with the name of the value
+        return (snapshot(what, value),) * 2  # raises the error again, with the name of the value
     if len(text) > JSON_MAX:
         raise ValueTooLong(
             f"{what} has {len(text)} bytes as JSON, and the limit of a value is 16 MiB",
             "store the data elsewhere and save a reference to it",
             code="E304",
         )
-    return _sorted(from_json(text))
+    return (_sorted(from_json(text)),) * 2
 
 
 def _sorted(value: Any) -> Any:

@@ -12,7 +12,7 @@ from ..tracing import current_trace
 from ..transport.wire import given
 from .sections import name_of_wait
 from .step_log import StepLog
-from .step_values import as_replayed
+from .step_values import replayed_and_sent
 
 
 async def run_subtask(
@@ -20,7 +20,7 @@ async def run_subtask(
 ) -> Any:
     refuse_fence("task.offer()", None if name else data)
     with sorting_sets(log.has_exact_names):
-        payload, trace = as_replayed("payload", data), current_trace()
+        payload, trace = replayed_and_sent("payload", data)[1], current_trace()
     fields = {"skill": skill, "payload": payload, **subtask_fields(options)}
     fields |= given(agent=log.agent or None, trace=trace and trace.id)
     name = log.name_of_call(skill, payload) if name is None else name_of_wait(log, name)

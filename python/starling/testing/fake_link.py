@@ -160,7 +160,7 @@ class FakeLink:
         if action == "step":
             self.record(fields["name"], "step", fields["value"])
         elif action == "save":
-            self.saved = copy.deepcopy(fields["value"])
+            self.saved = as_replayed("state", fields["value"])
             self.chunks = [each._replace(is_saved=True) for each in self.chunks]
             self._history.note_save()
         return {"counts": True}

@@ -214,7 +214,8 @@ class _FakeMesh(FakeLink):
                 f"the fake task has no handler for the subtask's skill {skill!r}",
                 f"pass skills={{{skill!r}: function}}",
             )
-        subtask = FakeTask(offer["payload"], skill=skill, skills=self._skills)
+        payload = as_replayed("payload", offer["payload"])
+        subtask = FakeTask(payload, skill=skill, skills=self._skills)
         details = {"id": subtask.id, "state": "done", "worker": "test"}
         try:
             return await call(self._skills[skill], subtask), details
