@@ -3,7 +3,8 @@
     caller's thread ──call──> event loop in a thread of its own ──> node
 
 The thread serves skills, renews leases and follows watches while the caller does something else. It
-ends with close(), with the `with` block, or with the program.
+ends with close(), with the `with` block, or with the program. Simple reads and writes of keys go to
+a local node from the caller's thread (transport/direct.py).
 
 Most methods take their signature from Mesh through a ParamSpec. That cannot carry overloads or the
 default of a bare type variable, so those signatures are repeated here, and a test compares them.
@@ -52,13 +53,14 @@ W = TypeVar("W")
 
 
 def _blocking(
-    method: Callable[Concatenate[Mesh, P], Coroutine[Any, Any, R]],
+    method: Callable[Concatenate[Mesh, P], Coroutine[Any, Any, R]], *, is_simple: bool = False
 ) -> Callable[Concatenate[SyncMesh, P], R]:
-    """The method of Mesh, for callers that wait."""
+    """The method of Mesh, for callers that wait. A simple one begins in the caller's thread."""
 
     @functools.wraps(method)
     def call(self: SyncMesh, /, *args: P.args, **kwargs: P.kwargs) -> R:
-        return self._loop.run(method(self._mesh, *args, **kwargs))
+        loop, work = self._loop, method(self._mesh, *args, **kwargs)
+        return loop.run_here(work, self._mesh._connected) if is_simple else loop.run(work)
 
     return call
 
@@ -159,18 +161,18 @@ class SyncMesh(SyncOffers):
         """The name of this agent."""
         return self._mesh.agent
 
-    set = _blocking(Mesh.set)
-    patch = _blocking(Mesh.patch)
+    set = _blocking(Mesh.set, is_simple=True)
+    patch = _blocking(Mesh.patch, is_simple=True)
     update = _blocking(Mesh.update)
     transact = _blocking(Mesh.transact)
     commit = _blocking(Mesh.commit)
-    get_many = _blocking(Mesh.get_many)
-    delete = _blocking(Mesh.delete)
-    add = _blocking(Mesh.add)
-    insert = _blocking(Mesh.insert)
-    remove = _blocking(Mesh.remove)
-    write = _blocking(Mesh.write)
-    ls = _blocking(Mesh.ls)
+    get_many = _blocking(Mesh.get_many, is_simple=True)
+    delete = _blocking(Mesh.delete, is_simple=True)
+    add = _blocking(Mesh.add, is_simple=True)
+    insert = _blocking(Mesh.insert, is_simple=True)
+    remove = _blocking(Mesh.remove, is_simple=True)
+    write = _blocking(Mesh.write, is_simple=True)
+    ls = _blocking(Mesh.ls, is_simple=True)
     prefixes = _blocking(Mesh.prefixes)
     key_rule = _blocking(Mesh.key_rule)
     find = _blocking(Mesh.find)
@@ -342,7 +344,7 @@ class SyncMesh(SyncOffers):
     ) -> Record[T | None]: ...
 
     def get(self, /, *args: Any, **options: Any) -> Any:
-        return self._loop.run(self._mesh.get(*args, **options))
+        return self._loop.run_here(self._mesh.get(*args, **options), self._mesh._connected)
 
     @overload
     def watch(self, prefix: str = "", *, type: TypeOf[T]) -> Iterator[Record[T | None]]: ...

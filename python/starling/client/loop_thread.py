@@ -8,10 +8,11 @@ from collections.abc import Callable, Coroutine
 from concurrent.futures import Future, wait
 from contextlib import nullcontext, suppress
 from contextvars import copy_context
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
-from ..errors import Failed, Invalid
+from ..errors import Error, Failed, Invalid
 from ..transport import forks
+from ..transport.local_node import LocalNode
 from . import gevent_loops
 
 T = TypeVar("T")
@@ -58,7 +59,30 @@ class LoopThread:
         with suppress(RuntimeError):  # the loop was closed
             self._loop.call_soon_threadsafe(call, *arguments)
 
-    def run(self, call: Coroutine[Any, Any, T]) -> T:
+    def run_here(self, call: Coroutine[Any, Any, T], node: LocalNode | None) -> T:
+        """Like run(), but the call stays in this thread for as long as the node responds promptly.
+
+        The call may await only requests of this node, and must use no other state of its mesh.
+        """
+        is_usable = node and not (node.is_remote or node.is_closed or node.is_inherited)
+        is_foreign = threading.current_thread() is not self._thread and not self._is_ending
+        if not (node and is_usable and is_foreign) or gevent_loops.is_patched():
+            return self.run(call)
+        caller = node.direct.caller
+        was_direct = caller.is_direct  # a signal handler may call the mesh too
+        try:
+            caller.is_direct = True
+            if_closed = call.send(None)
+        except StopIteration as end:
+            return cast(T, end.value)
+        finally:
+            caller.is_direct = was_direct
+        if if_closed and node.is_closed:  # the loop is about to end
+            call.close()
+            raise if_closed
+        return self.run(call, if_closed)
+
+    def run(self, call: Coroutine[Any, Any, T], if_closed: Error | None = None) -> T:
         """The result of the call, which sees the caller's context; Ctrl-C cancels it."""
         if threading.current_thread() is self._thread:
             call.close()
@@ -73,7 +97,7 @@ class LoopThread:
                     "this lock, message or stream belongs to the process before the fork",
                     "use the mesh in the child to get one of its own",
                 )
-            raise Failed("this mesh was closed", "connect again")
+            raise if_closed or Failed("this mesh was closed", "connect again")
         answer: Future[T] = Future()
         jobs: list[asyncio.Task[T]] = []
 

@@ -5,17 +5,14 @@
 
 A request is repeated when its answer got lost only if that cannot do a thing twice. Otherwise the
 error says that it may have happened. Not thread safe: a call from another event loop, or from a
-forked child, is refused before anything is sent.
+forked child, is refused before anything is sent. Only direct.py begins calls in other threads.
 """
 
 from __future__ import annotations
 
 import asyncio
-import http.client
 import logging
 import math
-import socket
-import time
 from collections import deque
 from collections.abc import AsyncGenerator, Callable
 from contextlib import suppress
@@ -36,6 +33,7 @@ from ..steps import step_ids
 from ..tracing import Trace, current_trace
 from . import forks, long_paths
 from .backoff import Backoff
+from .direct import Direct, Sent, get_once, to_loop
 from .wire import (
     Broken,
     Connection,
@@ -46,6 +44,7 @@ from .wire import (
     document_in,
     request_bytes,
     timed_out,
+    unless_refused,
     unreachable,
 )
 
@@ -57,7 +56,6 @@ CONNECTIONS_MAX = 64  # for short requests; the node has 256 for all programs
 IDLE_SECONDS = 20.0  # the node closes a connection that is idle for 60 s
 FIRST_PAUSE = 0.01  # between two looks for a node that is gone; it doubles up to LAST_PAUSE
 LAST_PAUSE = 0.25
-BLOCKING_PAUSE = 0.05
 LOOK = 0.1  # between two looks at deadlines
 GRACE = 0.5  # more than the node takes for a call that has this timeout
 
@@ -73,6 +71,7 @@ class LocalNode:
         self.timeout = timeout
         self.number = act_scopes.next_number()
         self.is_down = False  # the last attempt to connect failed
+        self.direct = Direct(path)
         self._generation = forks.generation()
         self._parent = parent  # kept, so that the child never finalizes the parent's transports
         self._bind(parent._loop if parent else asyncio.get_running_loop())
@@ -150,16 +149,25 @@ class LocalNode:
         have no answer yet; such a request has a connection besides CONNECTIONS_MAX.
         Once a response was lost, no error of the call says that nothing changed.
         """
-        self.check_caller()
-        trace = current_trace()
+        if not (is_direct := self.direct.caller.is_direct):
+            self.check_caller()
+        trace, begun = current_trace(), None
         request = request_bytes(method, path, fields, _headers_of(trace, self))
-        if trace is not None and not trace._is_recorded:
-            await self._record(trace)
+        is_recorded = trace is None or trace._is_recorded
+        if is_direct and is_recorded and not (self.is_down or step_ids.execution().before_request):
+            if not isinstance(outcome := self.direct.ask(request), Sent | None):
+                return document_in(outcome)
+            begun = outcome
         if isinstance(fields, dict) and "timeout_ms" in fields:
             waits = max(waits, self.longer_wait(fields["timeout_ms"]))
         losses: list[ConnectionLost] = []
         try:
-            return await self._repeat(request, safe or method == "GET", waits, losses)
+            if is_direct:
+                await to_loop(self._lost(request) if begun else None)
+                self.check_caller()
+            if not is_recorded:
+                await self._record(trace)
+            return await self._repeat(request, safe or method == "GET", waits, losses, begun)
         except Error as error:
             if not losses or method == "GET" or error.changed != "no":
                 raise
@@ -167,6 +175,9 @@ class LocalNode:
                 raise losses[-1] from error  # these classes mean that nothing happened
             error.may_have_changed()
             raise
+        finally:
+            if begun is not None:
+                begun.drop()
 
     def longer_wait(self, timeout_ms: object) -> float:
         """The `waits` of a request whose own timeout exceeds the client's, and 0 for others."""
@@ -217,14 +228,19 @@ class LocalNode:
             raise
 
     async def _repeat(
-        self, request: bytes, safe: bool, waits: float, losses: list[ConnectionLost]
+        self,
+        request: bytes,
+        safe: bool,
+        waits: float,
+        losses: list[ConnectionLost],
+        begun: Sent | None = None,
     ) -> Any:
         """Sends the request until it gets a response. Each lost response is added to `losses`."""
         began = sent = self._loop.time()
         backoff: Backoff | None = None
         while True:
             try:
-                return document_in(await self._exchange(request, waits, sent))
+                return document_in(await self._exchange(request, waits, sent, begun))
             except Broken as broken:
                 lost = self._lost(request)
                 error: Error = lost
@@ -250,7 +266,7 @@ class LocalNode:
             if self.is_closed or self._loop.time() - began + backoff.pause > self.timeout:
                 raise error
             await asyncio.sleep(backoff.take())
-            sent = self._loop.time()
+            sent, begun = self._loop.time(), None
 
     async def _ask_first_node(
         self, request: bytes, broken: Broken, lost: ConnectionLost, waits: float
@@ -289,7 +305,9 @@ class LocalNode:
                 turn.set_result(None)
                 return
 
-    async def _exchange(self, request: bytes, waits: float, now: float) -> Reply:
+    async def _exchange(
+        self, request: bytes, waits: float, now: float, begun: Sent | None
+    ) -> Reply:
         """Unless the request `waits`, one of CONNECTIONS_MAX connections carries it."""
         is_pooled, seconds, connection = not waits, waits or self.timeout, None
         if before_request := step_ids.execution().before_request:
@@ -300,7 +318,9 @@ class LocalNode:
             now = self._loop.time()
         self._busy += is_pooled
         try:
-            if (connection := self._free_connection(now)) is None:
+            if begun is not None:
+                connection, request = await self._adopt(begun), b""
+            elif (connection := self._free_connection(now)) is None:
                 connection, now = await self._connect(), self._loop.time()
             connection.deadline = now + seconds + GRACE
             connection.may_wait_longer = is_pooled and self.timeout == long_paths.DEFAULT_TIMEOUT
@@ -321,8 +341,10 @@ class LocalNode:
             if is_pooled and self._line:
                 self._next_in_line()
         connection.deadline = math.inf
-        if connection.is_open:
+        if connection.is_open and begun is None:
             self._idle.append((connection, now if is_pooled else self._loop.time()))
+        else:
+            connection.close()  # adopted ones would pile up, as their threads make new ones
         return reply
 
     def _look_at_deadlines(self) -> None:
@@ -364,6 +386,14 @@ class LocalNode:
             raise self.closed()
         return connection
 
+    async def _adopt(self, begun: Sent) -> Connection:
+        connection = await begun.pass_to(Connection(self._loop, self._connections.discard))
+        if connection.is_open:
+            self._connections.add(connection)
+        if self.is_closed:
+            connection.close()
+        return connection
+
     async def _dial(self, protocol: Callable[[], Dialled]) -> Dialled:
         try:
             _, made = await self._loop.create_unix_connection(
@@ -375,21 +405,7 @@ class LocalNode:
 
     def get_blocking(self, path: str) -> Any:
         """A GET without an event loop. Waits for a node that restarts."""
-        end = time.monotonic() + self.timeout
-        while True:
-            try:
-                with socket.socket(socket.AF_UNIX) as connection:
-                    connection.settimeout(self.timeout)
-                    connection.connect(self.path)
-                    connection.sendall(request_bytes("GET", path))
-                    answer = http.client.HTTPResponse(connection)
-                    answer.begin()
-                    return document_in((answer.status, answer.read()))
-            except (OSError, http.client.HTTPException) as cause:
-                if time.monotonic() + BLOCKING_PAUSE > end:
-                    why = cause if isinstance(cause, OSError) else OSError(str(cause))
-                    raise unreachable(self.path, why) from None
-            time.sleep(BLOCKING_PAUSE)
+        return get_once(self.path, path, self.timeout)
 
     async def events(
         self,
@@ -409,7 +425,7 @@ class LocalNode:
                 stream = await self.open_stream(path if isinstance(path, str) else path(), fields)
                 try:
                     while True:
-                        name, document = event = _unless_refused(await stream.next())
+                        name, document = event = unless_refused(await stream.next())
                         yield event
                         if name == "error" and document["name"] == "disk_stalled":
                             raise error_of(503, document)
@@ -453,6 +469,7 @@ class LocalNode:
     async def close(self) -> None:
         """Ends every connection; calls that wait end with an error."""
         self.is_closed = True
+        self.direct.close()
         if self._looks is not None:
             self._looks.cancel()
         for connection in list(self._connections):
@@ -467,28 +484,3 @@ class LocalNode:
 def _headers_of(trace: Trace | None, node: LocalNode) -> str:
     cause = f"traceparent: {trace._traceparent}\r\n" if trace and trace._traceparent else ""
     return cause + step_ids.header() + act_scopes.header(node.number, node.model_scope)
-
-
-# A stream that ended with one of these errors may succeed when it is opened again.
-_PASSING_ERRORS = (
-    "calls_waiting",
-    "commit_stalled",
-    "connection_lost",
-    "disk_low",
-    "disk_stalled",
-    "memory_low",
-    "node_closed",
-    "node_unreachable",
-    "not_ready",
-    "overloaded",
-    "timed_out",
-    "too_many_connections",
-)
-
-
-def _unless_refused(event: Event) -> Event:
-    """The node may refuse a stream after it has sent the status 200."""
-    name, document = event
-    if name == "error" and document.get("name") not in _PASSING_ERRORS:
-        raise error_of(400, document)
-    return event

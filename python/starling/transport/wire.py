@@ -155,7 +155,7 @@ def document_in(reply: Reply) -> Any:
 
 
 @functools.lru_cache(maxsize=256)  # most responses of a node have one of a few heads
-def _parsed_head(head: bytes) -> tuple[int, int, bool]:
+def parsed_head(head: bytes) -> tuple[int, int, bool]:
     """The status, the length of the body, and whether the connection closes after it."""
     length = _LENGTH.search(head + b"\r\n")
     return int(head[9:12]), int(length[1]) if length else 0, bool(_CLOSES(head))
@@ -210,12 +210,15 @@ class Connection(asyncio.Protocol):
         self.may_wait_longer = False  # see long_paths.py
 
     def ask(self, request: bytes) -> asyncio.Future[Reply]:
-        """Sends a request with one write. The answer fails with Broken when the connection ends."""
+        """Sends a request with one write. The answer fails with Broken when the connection ends.
+
+        An empty request stands for one that direct.py has sent over this socket.
+        """
         answer: asyncio.Future[Reply] = self._loop.create_future()
         if self._early is not None:
             answer.set_result(self._early)
         elif self._transport is None or not self.is_open:
-            answer.set_exception(Unsent())
+            answer.set_exception(Unsent() if request else Broken())
         else:
             self._answer = answer
             if self.remote is not None:
@@ -245,7 +248,7 @@ class Connection(asyncio.Protocol):
             if not found:
                 self._head = head
                 return
-        status, length, closes = _parsed_head(head)
+        status, length, closes = parsed_head(head)
         if len(body) < length:
             self._head, self._body, self._missing = head, [body], length - len(body)
             return
@@ -411,6 +414,31 @@ def _event_in(text: bytes) -> Event:
         elif field == b"data":
             data.append(value)
     return name, from_json(b"\n".join(data)) if data else None
+
+
+# A stream that ended with one of these errors may succeed when it is opened again.
+_PASSING_ERRORS = (
+    "calls_waiting",
+    "commit_stalled",
+    "connection_lost",
+    "disk_low",
+    "disk_stalled",
+    "memory_low",
+    "node_closed",
+    "node_unreachable",
+    "not_ready",
+    "overloaded",
+    "timed_out",
+    "too_many_connections",
+)
+
+
+def unless_refused(event: Event) -> Event:
+    """The node may refuse a stream after it has sent the status 200."""
+    name, document = event
+    if name == "error" and document.get("name") not in _PASSING_ERRORS:
+        raise error_of(400, document)
+    return event
 
 
 def unreachable(path: str, cause: OSError) -> NodeUnreachable:
