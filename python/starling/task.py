@@ -23,6 +23,7 @@ from .records import Decision, Document, seconds, time_of
 from .steps.awaited_events import event_of
 from .steps.enclosing import enclosing_step
 from .steps.handover import hand_over
+from .steps.quick_replay import replay_quickly
 from .steps.sections import in_section, name_of_wait
 from .steps.step_ids import mesh_of
 from .steps.step_log import StepLog
@@ -217,7 +218,8 @@ class Task(TaskBudgets, Generic[T]):
         check_function(name, function)
         name = in_section(self._log, name)
         options = returns, attempts, backoff, run_limit
-        result: R = await run_step(self._log, name, function, *options, repeatable=repeatable)
+        step = run_step(self._log, name, function, *options, repeatable=repeatable, is_awaited=True)
+        result: R = await step
         return result
 
     def step_key(self, name: str, *, with_mesh: bool = False) -> str:
@@ -255,9 +257,11 @@ class Task(TaskBudgets, Generic[T]):
             seconds: The duration, at most 366 days.
         """
         name = name_of_wait(self._log, name)
-        await self._log.wait(
-            name, "sleep", {"duration_ms": max(0, milliseconds("seconds", seconds))}
-        )
+        duration_ms = max(0, milliseconds("seconds", seconds))
+        if replay_quickly(self._log, name, "sleep"):
+            await self._log.link.check()
+        else:
+            await self._log.wait(name, "sleep", {"duration_ms": duration_ms})
 
     async def wait_event(
         self,

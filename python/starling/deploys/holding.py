@@ -67,9 +67,12 @@ class Holding:
                 await self._hold(call, step)
             if path.is_new(call.name, call.kind):
                 return
-        self._takers.setdefault(call.name, call.given)
+        self.note_taken(call.name, call.given)
         if differs := path.reach(call):
             await self.resolve(call, differs, step)
+
+    def note_taken(self, record: str, given: str) -> None:
+        self._takers.setdefault(record, given)
 
     def note_reopening(self, lock: str, call: str) -> None:
         """The block `lock` has ended, and is opened again for this call."""

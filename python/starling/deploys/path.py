@@ -71,8 +71,7 @@ class Path:
     def reach(self, call: Wanted) -> str:
         """The run makes a call that is not new. Returns how it differs from its record."""
         name, choices = call.name, self._choices
-        self.reached += 1
-        self.pass_over([name])
+        self.count_reached(name)
         if (record := self.records.get(name)) is None or choices.will_fail(name):
             return ""
         has_ended = name in self._steps and not choices.was_tried(name)
@@ -86,6 +85,10 @@ class Path:
         if call.kind not in NOUNS or member not in old or old[member] == new.get(member):
             return ""
         return mismatch_of(name, call.kind, new.get("asked"), old.get("asked"))
+
+    def count_reached(self, name: str) -> None:
+        self.reached += 1
+        self._pass(name)
 
     def is_open_wait(self, name: str) -> bool:
         """Whether the newest try of a wait has begun, and has neither failed nor been given up."""
@@ -104,9 +107,14 @@ class Path:
     def pass_over(self, names: Iterable[str]) -> None:
         """The run no longer owes these calls, as when it knows them from a checkpoint."""
         for name in list(names):
-            self.left.pop(name, None)
-            if place := mark_in(self.records.get(name, {})).get("position"):
-                self._elsewhere.get(place, {}).pop(name, None)
+            self._pass(name)
+
+    def _pass(self, name: str) -> None:
+        self.left.pop(name, None)
+        if len(self._elsewhere) == 1:
+            return
+        if place := mark_in(self.records.get(name, {})).get("position"):
+            self._elsewhere.get(place, {}).pop(name, None)
 
     def note_saved_read(self) -> None:
         if not self._choices.has_read_saved:

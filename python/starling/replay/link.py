@@ -151,7 +151,7 @@ class DryLink:
     async def emit(self, fields: Document, step: Call | None, size: int) -> None:
         pass
 
-    def replayed(self, step: Call) -> None:
+    def replayed(self, step: str) -> None:
         pass
 
     def rest(self) -> None:
@@ -238,6 +238,7 @@ class DryLink:
 
 class _DryLog(StepLog):
     link: DryLink
+    is_dry = True
     _has_saved = False
 
     async def save(self, state: Any) -> None:

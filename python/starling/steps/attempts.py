@@ -281,9 +281,9 @@ class Attempt:
         self.output = RunOutput(self._node, self._assignment, self.epoch, self.choices, is_open)
         return self.output
 
-    def replayed(self, step: Call) -> None:
+    def replayed(self, step: str) -> None:
         if self.output is not None:
-            self.output.append({"data": None, "step": step.name, "restarts": True}, None, 256)
+            self.output.append({"data": None, "step": step, "restarts": True}, None, 256)
 
     # ---- requests
 

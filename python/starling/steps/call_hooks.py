@@ -36,6 +36,11 @@ def guarding(guard: Guard) -> AbstractContextManager[None]:
     return setting(_guards, (*_guards.get(), guard))
 
 
+def is_unobserved() -> bool:
+    """Whether the context has neither a hook nor a guard."""
+    return not (hooks.get() or _guards.get())
+
+
 async def pass_guards(of_run: list[Guard], name: str, kind: str) -> None:
     """Awaits the guards of the whole run and then those of the context, the outermost first."""
     if (of_run or _guards.get()) and not _is_in_guard.get():

@@ -115,6 +115,20 @@ class Choices:
     def pass_try(self, name: str) -> None:
         self._passed[name] = self._passed.get(name, 0) + 1
 
+    def pass_first_got(self, name: str) -> bool:
+        """Goes past the call if it is outside steps, and its only try gave the handler a result."""
+        tries = self._tries.get(name)
+        if not tries or len(tries) > 1 or name in self._passed or name not in self.earlier:
+            return False
+        if self.has_setback(name):
+            return False
+        choice, began = self.all[tries[0]], self._latest.get(("began", name))
+        if choice["how"] != "got" or choice.get("before_save") or (began and began.get("inside")):
+            return False
+        self._called.add(name)
+        self._passed[name], self.has_replayed = 1, True
+        return True
+
     def strike_try(self, name: str) -> None:
         """Strikes the `gave_up` that the handler has not repeated, and later ones of that name."""
         tries, passed = self._tries[name], self._passed.get(name, 0)

@@ -90,7 +90,7 @@ class Link(Protocol):
 
     async def emit(self, fields: Document, step: Call | None, size: int) -> None: ...
 
-    def replayed(self, step: Call) -> None:
+    def replayed(self, step: str) -> None:
         """The chunks of this recorded step follow those that the run has emitted."""
 
 
@@ -180,8 +180,15 @@ class Delivery:
     def take_turn(self, call: Call) -> bool:
         """Returns whether the handler may get the outcome at once. Otherwise, park() the call."""
         if is_alone := self._is_alone(call):
-            self._is_after_wait = call.kind != "step"
+            self.note_delivered(call.kind)
         return is_alone
+
+    def note_delivered(self, kind: str) -> None:
+        self._is_after_wait = kind != "step"
+
+    def is_idle_in_handler(self) -> bool:
+        """Whether a call of the running code would be alone, and could be delivered at once."""
+        return not self.open and self._is_only_code(asyncio.current_task())
 
     async def park(self, call: Call) -> None:
         """Returns when the call is delivered, or when the function of a step may start."""
@@ -363,12 +370,14 @@ class Delivery:
 
     def _is_alone(self, call: Call) -> bool:
         """Whether the handler itself awaits its only call, so that it has settled already."""
+        return len(self.open) == 1 and self._is_only_code(call.task)
+
+    def _is_only_code(self, task: asyncio.Task[Any] | None) -> bool:
         run = self.run
         return (
-            len(self.open) == 1
-            and run is not None
+            run is not None
             and not (self._blocks or self.horizon or run.is_lent or run.stopped)
-            and call.task is run.job
+            and task is run.job
             and (not run.has_tasks or self._has_settled(0))
         )
 
@@ -385,7 +394,7 @@ class Delivery:
             return
         if (queue := self._deliverable()) and self._link.has_slot():
             call = heapq.heappop(queue)[2]
-            self._is_after_wait = call.kind != "step"
+            self.note_delivered(call.kind)
             _wake(call)
             self.poke()
             return

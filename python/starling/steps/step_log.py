@@ -58,6 +58,8 @@ def current_step() -> Call | None:
 class StepLog:
     """It starts from the task's assignment."""
 
+    is_dry = False  # `python -m starling replay` compares each call with its record
+
     def __init__(self, assignment: Document, link: Link, agent: str) -> None:
         self.link = link
         self.agent = agent  # that runs the handler
@@ -151,7 +153,7 @@ class StepLog:
                 if not self._delivery.take_turn(call):
                     await self._delivery.park(call)
             elif isinstance(call.outcome, dict):
-                self.link.replayed(call)
+                self.link.replayed(name)
         except BaseException as error:
             await self._abandon(call, error)
             raise

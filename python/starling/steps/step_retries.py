@@ -24,6 +24,7 @@ from ..transport.timeouts import time_limit
 from ..workers.runs import reason_of
 from .call_names import label_of
 from .delivery import STEPS_LOOK
+from .quick_replay import replay_quickly
 from .step_log import SIGNALS, StepLog, current_step
 from .step_threads import StepThread
 from .step_values import NAME_BYTES, awaited, check_name
@@ -55,36 +56,56 @@ def run_step(
     in_thread: bool = False,
     *,
     repeatable: bool | None = None,
+    is_awaited: bool = False,
 ) -> Coroutine[Any, Any, Any]:
-    """Checks the options of Task.step, and returns the coroutine of the step."""
+    """Checks the options of Task.step, and returns the coroutine of the step.
+
+    `is_awaited` promises that the caller awaits it at once, so a replay may happen here.
+    """
     check_repeatable(repeatable)
     shape = None if returns is None else log.shape_of(name, returns)
+    pause = 0.0
+    if attempts is not None or backoff is not None or run_limit is not None:
+        pause = _checked(log, name, attempts, in_seconds(backoff), in_seconds(run_limit))
+    if is_awaited and shape is None and (record := replay_quickly(log, name, "step")):
+        return _replayed(log, record.get("value"))
     source = function._function if isinstance(function, StepThread) else function
     work = work_of_step(source) if isinstance(name, str) and not label_of(name) else ""
     if work and (uses := surroundings_of(source)):
         work += f"+{uses}"
     step = functools.partial(log.step, in_thread=in_thread, work=work, repeatable=repeatable)
-    if attempts is None and backoff is None and run_limit is None:
-        return step(name, function, shape)
-    backoff, run_limit = in_seconds(backoff), in_seconds(run_limit)
-    if run_limit is not None:
-        _check_seconds("run_limit", run_limit, 0.001)
     if attempts is not None:
         function = functools.partial(_with_nested_calls, log, function)
     if run_limit is not None:
-        function = functools.partial(_limited, name, function, run_limit)
+        function = functools.partial(_limited, name, function, in_seconds(run_limit))
+    if attempts is None:
+        return step(name, function, shape)
+    one_try = functools.partial(step, name, function, shape, retries=True)
+    return _retry(log, name, one_try, attempts, pause)
+
+
+def _checked(
+    log: StepLog, name: str, attempts: int | None, backoff: float | None, run_limit: float | None
+) -> float:
+    """Returns the first pause, if the options are valid."""
+    if run_limit is not None:
+        _check_seconds("run_limit", run_limit, 0.001)
     if attempts is None:
         if backoff is not None:
             raise Invalid(f"step {name!r} has backoff=, but it does not retry", "add attempts=")
-        return step(name, function, shape)
+        return 0.0
     if type(attempts) is not int or attempts < 1:
         raise Invalid(f"invalid attempts={attempts!r:.60}", "use a whole number of at least 1")
     backoff = BACKOFF if backoff is None else backoff
     _check_seconds("backoff", backoff, 0)
     check_name(name, NAME_BYTES - SUFFIX_BYTES)
     log.require_key("a step with attempts=")
-    one_try = functools.partial(step, name, function, shape, retries=True)
-    return _retry(log, name, one_try, attempts, backoff)
+    return backoff
+
+
+async def _replayed(log: StepLog, value: Any) -> Any:
+    await log.link.check()
+    return value
 
 
 def _check_seconds(option: str, value: object, least: float) -> None:

@@ -93,8 +93,8 @@ class FakeLink:
         else:
             self.chunks.append(FakeChunk(step or part, fields["data"]))
 
-    def replayed(self, step: Call) -> None:
-        self.chunks.sort(key=lambda each: each.is_inside(step.name))
+    def replayed(self, step: str) -> None:
+        self.chunks.sort(key=lambda each: each.is_inside(step))
 
     async def wait(self, fields: Document) -> Document:
         """Records the step of a wait, and returns it."""
