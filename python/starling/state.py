@@ -19,6 +19,7 @@ from .client.state_fields import (
 )
 from .client.state_reads import StateReads
 from .codec.stored import is_identical
+from .codec.values import Encoded
 from .durations import Duration
 from .errors import Conflict, Error, Invalid
 from .named_errors import KeyMissing
@@ -29,6 +30,7 @@ from .transport.wire import given, path_of
 
 DELETED_AT_ONCE = 200  # steps of one write
 
+_NOT_READ_BACK = 4096  # characters of JSON; an update does not fetch a longer value again
 _NEVER = ". and . == null"  # a condition that no value meets
 _INCIDENTAL = {"agent", "trace", "timeout_ms", "waited_ms", "local"}  # options that need no write
 
@@ -242,6 +244,10 @@ class State(StateReads):
             if refusal.name != "conflict":
                 raise  # trying again would get the same refusal
             return None
+        # With an id, the version may be that of another call, which has written another value.
+        is_large = not id and type(sent) is Encoded and len(sent) > _NOT_READ_BACK
+        if is_large and (written := await self._record_with(key, version, value)):
+            return written
         with suppress(Error):  # the write succeeded, whatever happens to these reads
             record = await self.get(key)
             if record.version == version:

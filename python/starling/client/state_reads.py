@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from numbers import Integral
 from typing import Any, overload
 
 from ..codec.decoding import decoded, shape_of
 from ..codec.shapes import Shape
 from ..durations import Duration
-from ..errors import Invalid
+from ..errors import Error, Invalid
 from ..named_errors import KeyMissing
 from ..records import Record
 from ..transport.session import Session
@@ -89,6 +89,16 @@ class StateReads(Session):
             return Record(key)
         record = Record.of(page["items"][0], page.get("as_of_ms"))
         return record if shape is None else _typed(record, shape)
+
+    async def _record_with(self, key: str, version: str, value: Any) -> Record[Any] | None:
+        """Like get() for a caller that has the value of this version. None: get() is needed."""
+        with suppress(Error):  # such as a token that may not list
+            for found in await self.ls(key, limit=1, values=False):
+                is_single = found.document["type"] in ("lww", "strict") and not found.conflicted
+                if is_single and (found.key, found.version) == (key, version):
+                    found.value = found.document["value"] = value
+                    return found
+        return None
 
     async def ls(
         self,

@@ -92,6 +92,24 @@ async def test_a_repeated_write_returns_its_first_result(dev: PrivateMesh, prefi
         assert (await ann.get(key)).value == 50
 
 
+@pytest.mark.parametrize(
+    ("prefix", "size", "type"),
+    [("update/", 200_000, None), ("update/", 5000, "mv"), ("starling/update/", 5000, None)],
+)
+async def test_an_update_of_a_large_value_returns_what_a_read_does(
+    dev: PrivateMesh, prefix: str, size: int, type: str | None
+) -> None:
+    key = f"{prefix}large/{size}/{type}"
+    async with starling.connect("ann") as mesh:
+        await mesh.set(key + "/below", 1)
+        for number in range(2):
+            value = {"text": "x" * size, "at": (number, 1.0)}
+            record = await mesh.update(key, lambda _, v=value: v, reason="r", type=type)
+            read = await mesh.get(key)
+            assert repr(record.value) == repr(read.value)
+            assert record.document | {"age_ms": 0} == read.document | {"age_ms": 0}
+
+
 def entry(value: Any, version: str) -> Any:
     return {"items": [{"key": "a", "type": "strict", "value": value, "version": version}]}
 
