@@ -14,7 +14,6 @@ import type { Fields } from "./options.js";
 const FORMS = new Set(["$base64", "$base64-text", "$double", "$map"]);
 const DEPTH_MAX = 64; // above the node's limit; it only ends a cycle
 const SURROGATE = /[\ud800-\udfff]/;
-const NEEDS_CARE = /\d{16}|"\$/;
 const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g; // a pattern for a whole string would overflow the stack
 const BIG = randomUUID(); // a key that no stored value has
 const WHOLE = randomUUID();
@@ -109,8 +108,11 @@ function byBytes(one: string, other: string): number {
   return Buffer.compare(Buffer.from(one), Buffer.from(other));
 }
 
+/** Only a text with a number that JSON.parse() may have rounded is read a second time. */
 export function decode(text: string): unknown {
-  return NEEDS_CARE.test(text) ? decodeExactly(text, false) : JSON.parse(text);
+  const seen = { mayBeRounded: false };
+  const value = revived(JSON.parse(text), seen);
+  return seen.mayBeRounded ? decodeExactly(text, false) : value;
 }
 
 function decodeExactly(text: string, keepsDoubles: boolean): unknown {
@@ -124,13 +126,30 @@ function decodeExactly(text: string, keepsDoubles: boolean): unknown {
     const isBig = /^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token));
     return isBig ? `{"${BIG}":"${token}"}` : token;
   });
-  return JSON.parse(exact, revive);
+  return revived(JSON.parse(exact), {});
 }
 
-function revive(_key: string, value: unknown): unknown {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
-  const members = Object.entries(value as Fields);
-  const [form, content] = members.length === 1 ? (members[0] ?? []) : [];
+/** Replaces the forms in a parsed value, in place. A reviver would cost more than the parsing. */
+function revived(value: unknown, seen: { mayBeRounded?: boolean }): unknown {
+  if (typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER) {
+    seen.mayBeRounded = true;
+  }
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) {
+    for (let index = 0; index < value.length; index++) value[index] = revived(value[index], seen);
+    return value;
+  }
+  const [members, keys] = [value as Fields, Object.keys(value)];
+  for (const key of keys) {
+    const member = members[key];
+    const own = revived(member, seen);
+    if (own !== member) members[key] = own;
+  }
+  return keys.length === 1 ? valueOfForm(keys[0] as string, members) : value;
+}
+
+function valueOfForm(form: string, value: Fields): unknown {
+  const content = value[form];
   switch (form) {
     case BIG:
       return BigInt(content as string);
