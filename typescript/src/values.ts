@@ -14,6 +14,8 @@ import type { Fields } from "./options.js";
 const FORMS = new Set(["$base64", "$base64-text", "$double", "$map"]);
 const DEPTH_MAX = 64; // above the node's limit; it only ends a cycle
 const SURROGATE = /[\ud800-\udfff]/;
+const NOT_LITERAL = /[^ !#-[\]-\ud7ff\ue000-\uffff]/; // controls, `"`, `\` and surrogates
+const LAYOUTS_MAX = 32;
 const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g; // a pattern for a whole string would overflow the stack
 const BIG = randomUUID(); // a key that no stored value has
 const WHOLE = randomUUID();
@@ -23,8 +25,19 @@ class WholeDouble {
   constructor(readonly text: string) {}
 }
 
+/** How to write the objects that have these keys. The records of a list mostly share one. */
+interface Layout {
+  keys: string[];
+  /** In the node's order. `label` is the JSON text before the member's value. */
+  members: { key: string; label: string }[];
+}
+
 /** The JSON text of a value. `undefined` is null, except that an object omits such a member. */
-export function encode(value: unknown, depth = 0): string {
+export function encode(value: unknown): string {
+  return encodeValue(value, 0, []);
+}
+
+function encodeValue(value: unknown, depth: number, layouts: Layout[]): string {
   switch (typeof value) {
     case "string":
       return encodeText(value);
@@ -38,14 +51,14 @@ export function encode(value: unknown, depth = 0): string {
       if (BigInt.asIntN(64, value) === value) return String(value);
       throw new NumberInexact(`${value} does not fit 64 bits`, { hint: "send it as a string" });
     case "object":
-      return value === null ? "null" : encodeObject(value, depth + 1);
+      return value === null ? "null" : encodeObject(value, depth + 1, layouts);
     default:
       throw new TypeError(`a ${typeof value} cannot be stored`);
   }
 }
 
 function encodeText(text: string): string {
-  return JSON.stringify(wellFormed(text));
+  return NOT_LITERAL.test(text) ? JSON.stringify(wellFormed(text)) : `"${text}"`;
 }
 
 /** I3. Whatever is not a string is left to the check of its caller. */
@@ -63,17 +76,19 @@ function encodeNumber(number: number): string {
   throw new NumberInexact(message, { hint: "pass a bigint or a string" });
 }
 
-function encodeObject(value: object, depth: number): string {
+function encodeObject(value: object, depth: number, layouts: Layout[]): string {
   if (depth > DEPTH_MAX) throw new ValueTooDeep("a value is too deep, or contains itself");
   if (value instanceof WholeDouble) return value.text;
   if (isArrayBuffer(value)) return encode(new Uint8Array(value));
   if (isUint8Array(value)) return `{"$base64":"${Buffer.from(value).toString("base64")}"}`;
   if (Array.isArray(value) || (ArrayBuffer.isView(value) && Symbol.iterator in value)) {
-    return `[${Array.from(value as unknown[], (item) => encode(item, depth)).join(",")}]`;
+    const items: string[] = [];
+    for (const item of value as unknown[]) items.push(encodeValue(item, depth, layouts));
+    return `[${items.join(",")}]`;
   }
   if (isDate(value) && isNaN(+value)) throw new TypeError("an invalid date cannot be stored");
   if (typeof (value as Fields).toJSON === "function") {
-    return encode((value as { toJSON(): unknown }).toJSON(), depth);
+    return encodeValue((value as { toJSON(): unknown }).toJSON(), depth, layouts);
   }
   const tag = Object.prototype.toString.call(value);
   if (tag !== "[object Object]") {
@@ -82,26 +97,37 @@ function encodeObject(value: object, depth: number): string {
     const advice = isPromise(value) ? "await it" : "use a plain object or an array";
     throw new TypeError(`a value of the type ${tag.slice(8, -1)} cannot be stored; ${advice}`);
   }
-  return encodeMembers(value, depth);
+  return encodeMembers(value, depth, layouts);
 }
 
-function encodeMembers(value: object, depth: number): string {
-  const keys = dataKeysOf(value);
+function encodeMembers(value: object, depth: number, layouts: Layout[]): string {
+  let text = "";
+  let form: string | undefined; // the whole text, while the only member has the name of a form
+  for (const { key, label } of layoutOf(dataKeysOf(value), layouts).members) {
+    const member = memberOf(value, key);
+    if (member === undefined) continue;
+    const own = encodeValue(member, depth, layouts);
+    form = !text && FORMS.has(key) ? `{"$map":[["${key}",${own}]]}` : undefined;
+    text += (text ? "," : "{") + label + own;
+  }
+  return form ?? (text ? `${text}}` : "{}");
+}
+
+/** `layouts` are the latest ones of this value, so that equal keys are sorted and quoted once. */
+function layoutOf(keys: string[], layouts: Layout[]): Layout {
+  for (const layout of layouts) {
+    const known = layout.keys;
+    if (known.length === keys.length && known.every((key, n) => key === keys[n])) return layout;
+  }
   const hasSurrogates = keys.some((key) => SURROGATE.test(key));
   if (hasSurrogates && new Set(keys.map(wellFormed)).size < keys.length) {
     const hint = "cut texts between characters";
     throw new TextNotUtf8("two keys differ only in halves of surrogate pairs", { hint });
   }
-  const members: string[] = [];
-  let [lastKey, lastText] = ["", ""];
-  for (const key of keys.sort(hasSurrogates ? byBytes : undefined)) {
-    const member = memberOf(value, key);
-    if (member === undefined) continue;
-    [lastKey, lastText] = [key, encode(member, depth)];
-    members.push(`${encodeText(key)}:${lastText}`);
-  }
-  if (members.length === 1 && FORMS.has(lastKey)) return `{"$map":[["${lastKey}",${lastText}]]}`;
-  return `{${members.join(",")}}`;
+  const sorted = keys.toSorted(hasSurrogates ? byBytes : undefined);
+  const layout = { keys, members: sorted.map((key) => ({ key, label: `${encodeText(key)}:` })) };
+  if (layouts.unshift(layout) > LAYOUTS_MAX) layouts.pop();
+  return layout;
 }
 
 function byBytes(one: string, other: string): number {
