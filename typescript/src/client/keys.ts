@@ -97,8 +97,13 @@ export class Keys {
   ): AsyncGenerator<Entry<T>> {
     const own = ["returns", "signal"];
     const query = { ...fieldsOf("mesh.list", options, ["after", "reverse"], own), prefix };
-    const entries = this.session.items<api.Entry>("/v1/state", query, options.signal);
-    for await (const entry of entries) yield await typedEntry(entry, options);
+    const { returns, signal } = options;
+    for await (const page of this.session.pages<api.Entry>("/v1/state", query, signal)) {
+      for (const entry of page) {
+        yield returns ? await typedEntry(entry, options) : (entry as Entry<T>);
+        signal?.throwIfAborted();
+      }
+    }
   }
 
   /**

@@ -175,16 +175,25 @@ export class Session {
   async *items<T>(
     path: string, query: Fields, signal?: AbortSignal, member: "items" | "prefixes" = "items",
   ): AsyncGenerator<T> {
+    for await (const page of this.pages<T>(path, query, signal, member)) {
+      for (const item of page) {
+        yield item;
+        signal?.throwIfAborted();
+      }
+    }
+  }
+
+  /** The same items, a page at a time. Each generator that an item passes costs promises. */
+  async *pages<T>(
+    path: string, query: Fields, signal?: AbortSignal, member: "items" | "prefixes" = "items",
+  ): AsyncGenerator<T[]> {
     type Page = Record<typeof member, T[]> & { more: boolean; last: unknown; partial?: boolean };
     let page: Page | undefined;
     do {
       const fields: Fields = { ...query, after: page?.last ?? query.after };
       page = await this.request<Page>("GET", path, fields, { signal });
       if (page.partial) this.transport.log(`the node says that its listing ${path} is incomplete`);
-      for (const item of page[member]) {
-        yield item;
-        signal?.throwIfAborted();
-      }
+      yield page[member];
     } while (page.more);
   }
 }
