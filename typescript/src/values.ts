@@ -20,10 +20,13 @@ const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g; // a pattern for a whole string would ove
 const BIG = randomUUID(); // a key that no stored value has
 const WHOLE = randomUUID();
 
-/** A double such as `2.0`, which JavaScript would write as an integer. */
-class WholeDouble {
+/** A part of a request whose JSON text exists already. */
+export class Encoded {
   constructor(readonly text: string) {}
 }
+
+/** A double such as `2.0`, which JavaScript would write as an integer. */
+class WholeDouble extends Encoded {}
 
 /** How to write the objects that have these keys. The records of a list mostly share one. */
 interface Layout {
@@ -78,7 +81,7 @@ function encodeNumber(number: number): string {
 
 function encodeObject(value: object, depth: number, layouts: Layout[]): string {
   if (depth > DEPTH_MAX) throw new ValueTooDeep("a value is too deep, or contains itself");
-  if (value instanceof WholeDouble) return value.text;
+  if (value instanceof Encoded) return value.text;
   if (isArrayBuffer(value)) return encode(new Uint8Array(value));
   if (isUint8Array(value)) return `{"$base64":"${Buffer.from(value).toString("base64")}"}`;
   if (Array.isArray(value) || (ArrayBuffer.isView(value) && Symbol.iterator in value)) {

@@ -11,7 +11,7 @@ import {
 import { scopes } from "../scope.js";
 import type { Sending } from "../transport/transport.js";
 import {
-  asStored, copyOf, encode, isPlain, pathOf, queryOf, rewritten, wellFormed,
+  asStored, copyOf, decode, encode, Encoded, isPlain, pathOf, queryOf, rewritten, wellFormed,
 } from "../values.js";
 import { type Session, WRITE_OPTIONS, type WriteOptions } from "./session.js";
 import { type Change, changeOf, WatchedKeys } from "./watched_keys.js";
@@ -202,12 +202,15 @@ export class Keys {
         const typed = entry && (await typedEntry(entry, options));
         const changed = await change(withUnknown(typed?.value, entry?.value) as T | undefined);
         if (changed === undefined) throw new TypeError("mesh.update() got no new value; return it");
-        const value = asStored(changed);
+        const text = encode(changed);
+        const value = decode(text);
+        const kept = rewritten(key, value, page);
         await validated(returns, value, `the new value of "${key}"`);
         // A derived write keeps the key's expiry.
         const derived = id !== undefined || Boolean(entry?.expires_at);
         const if_version = entry?.version ?? "";
-        const write = { value: rewritten(key, value, page), ttl_ms, derived, if_version };
+        const sent = kept === value ? new Encoded(text) : kept;
+        const write = { value: sent, ttl_ms, derived, if_version };
         const written = await commit("PUT", pathOf("state", key), write);
         // A concurrent call with this id may have written first.
         if (written) return id ? this.#valueOf(key, written, { value }) : value;

@@ -274,7 +274,9 @@ export class Choices {
 
 /** The items up to the one with which they exceed so many bytes of JSON. */
 export function firstFitting<T>(items: T[], bytes: number, part = (x: T): unknown => x): T[] {
-  const last = items.findIndex((each) => (bytes -= Buffer.byteLength(encode(part(each)))) < 0);
+  // The final item is included whatever its size, so a single large one is not encoded here.
+  const last = items.slice(0, -1)
+    .findIndex((each) => (bytes -= Buffer.byteLength(encode(part(each)))) < 0);
   return last < 0 ? items : items.slice(0, last + 1);
 }
 

@@ -9,7 +9,7 @@ import { performance } from "../host.js";
 import { validated } from "../options.js";
 import { runIn, type Scope, type StepScope } from "../scope.js";
 import { after } from "../timing.js";
-import { decode, encode } from "../values.js";
+import { decode, encode, Encoded } from "../values.js";
 import { type Call, type Result, RunOver } from "./call.js";
 import type { StepLog, Try } from "./step_log.js";
 
@@ -108,7 +108,8 @@ export class Executor {
     const step: Result = { name, kind: "step", value: decode(text) };
     this.sent.set(name, text);
     try {
-      await this.log.attempt.store("step", { name, value: step.value, took_ms: call.openMs });
+      const fields = { name, value: new Encoded(text), took_ms: call.openMs };
+      await this.log.attempt.store("step", fields);
     } catch (error) {
       if (error instanceof StarlingError && error.changed === "no") this.sent.delete(name);
       throw error;
