@@ -204,12 +204,13 @@ export class Keys {
         if (changed === undefined) throw new TypeError("mesh.update() got no new value; return it");
         const text = encode(changed);
         const value = decode(text);
-        const kept = rewritten(key, value, page);
         await validated(returns, value, `the new value of "${key}"`);
         // A derived write keeps the key's expiry.
         const derived = id !== undefined || Boolean(entry?.expires_at);
         const if_version = entry?.version ?? "";
-        const sent = kept === value ? new Encoded(text) : kept;
+        const kept = rewritten(key, value, page);
+        // A validator may have changed the value in place, and the caller gets what is stored.
+        const sent = kept === value && !returns ? new Encoded(text) : kept;
         const write = { value: sent, ttl_ms, derived, if_version };
         const written = await commit("PUT", pathOf("state", key), write);
         // A concurrent call with this id may have written first.
