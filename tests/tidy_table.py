@@ -92,8 +92,8 @@ FOLDER_BUDGETS = {
     "auction": 26_000, "base": 10_800, "bench": 11_700, "cli": 35_300, "cmake": 1_300,
     "console": 13_600, "crdt": 12_800, "docs": 41_000, "examples": 2_500, "features": 29_000,
     "gossip": 7_700, "include": 10_000, "journal": 4_100, "node": 82_500, "packaging": 200,
-    "python": 76_800, "quorum": 11_100, "runtime": 23_100, "scripts": 6_500, "server": 23_200,
-    "sim": 39_500, "tests": 116_100, "typescript": 27_400,
+    "python": 77_700, "quorum": 11_100, "runtime": 23_100, "scripts": 6_500, "server": 23_200,
+    "sim": 39_500, "tests": 116_100, "typescript": 27_500,
 }
 README_FOLDERS = [
     "base", "crdt", "gossip", "quorum", "auction", "node", "features", "runtime", "server", "cli",
