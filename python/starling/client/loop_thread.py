@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import Callable, Coroutine
+import types
+from collections.abc import Callable, Coroutine, Generator
 from concurrent.futures import Future, wait
 from contextlib import nullcontext, suppress
 from contextvars import copy_context
@@ -80,7 +81,7 @@ class LoopThread:
         if if_closed and node.is_closed:  # the loop is about to end
             call.close()
             raise if_closed
-        return self.run(call, if_closed)
+        return self.run(_rest_of(call), if_closed)
 
     def run(self, call: Coroutine[Any, Any, T], if_closed: Error | None = None) -> T:
         """The result of the call, which sees the caller's context; Ctrl-C cancels it."""
@@ -122,6 +123,16 @@ class LoopThread:
         if self.is_open:
             self.post(self._end)
             self._thread.join(CLOSE_WITHIN)
+
+
+async def _rest_of(call: Coroutine[Any, Any, T]) -> T:
+    """A task factory may await its coroutine, which Python refuses for one that has begun."""
+    return cast(T, await _continued(call))
+
+
+@types.coroutine
+def _continued(call: Any) -> Generator[Any, None, Any]:
+    return (yield from call)
 
 
 def _hand_over(job: asyncio.Task[T], answer: Future[T]) -> None:

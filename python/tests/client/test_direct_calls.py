@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import signal
 import threading
@@ -95,6 +96,20 @@ def test_each_thread_gives_a_call_the_same_outcome(case: str, pause: float) -> N
         assert outcome == expected
         assert node.asked == node.asked[:1] * len(responses)
         assert read(mesh) == "next"
+
+
+def test_a_task_factory_can_await_a_call_that_has_begun(pause: float) -> None:
+    """A worker installs such a factory, and so do some tools for tracing."""
+
+    async def awaiting(call: Any) -> Any:
+        return await call
+
+    def factory(loop: Any, call: Any, **options: Any) -> Any:
+        return asyncio.Task(awaiting(call), loop=loop, **options)
+
+    with scripted(lambda *_: time.sleep(pause) or WRITTEN) as (node, mesh):
+        mesh._loop._loop.set_task_factory(factory)
+        assert (write(mesh), len(node.asked)) == ("1", 1)
 
 
 def test_a_silent_node_gets_a_write_once_and_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
