@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import threading
 import types
-from collections.abc import Callable, Coroutine, Generator
+from collections.abc import Awaitable, Callable, Coroutine, Generator
 from concurrent.futures import Future, wait
 from contextlib import nullcontext, suppress
 from contextvars import copy_context
@@ -127,7 +127,7 @@ class LoopThread:
 
 async def _rest_of(call: Coroutine[Any, Any, T]) -> T:
     """A task factory may await its coroutine, which Python refuses for one that has begun."""
-    return cast(T, await _continued(call))
+    return await cast("Awaitable[T]", _continued(call))
 
 
 @types.coroutine
