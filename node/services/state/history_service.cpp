@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <utility>
 
 namespace starling::node {
@@ -20,18 +21,26 @@ namespace {
 
 // The rest of a tag is a number, and a slot.
 constexpr std::uint64_t tag_base = first_tag(Fetcher::history);
-constexpr unsigned slot_bits = 8;
+constexpr unsigned slot_bits = 11;
 constexpr std::uint64_t slot_mask = (1U << slot_bits) - 1;
 constexpr std::uint64_t index_number = 0;                     // of whoever makes the index
 constexpr std::uint64_t gap_slot = HistoryService::page_max;  // the lower ones are of a page
 constexpr std::uint64_t run_slot = gap_slot + 1;
 constexpr std::uint64_t volume_slots = run_slot + 1;  // from this slot on
-constexpr std::uint64_t volumes_max = slot_mask - volume_slots;
+constexpr std::uint64_t volumes_max = 221;
+static_assert(volume_slots + volumes_max <= slot_mask);
 
-// The records of a page, with all those of the batches in which it begins and ends.
-constexpr std::size_t places_needed = HistoryService::page_max + 2 * limits::operations_per_batch;
-constexpr std::size_t place_bytes_max = limits::key_bytes + crdt::dot_key_bytes + 32;
-static_assert(places_needed * place_bytes_max <= limits::fetch_bytes);
+// A page also needs the other records of the batches in which it begins and ends.
+constexpr std::size_t places_beside_page = 2 * limits::operations_per_batch;
+
+// One fetch of the stored index must bring all records for a page, and they grow with the key.
+constexpr std::size_t page_max_for(std::size_t key_bytes) {
+    const std::size_t record = std::min(key_bytes, limits::key_bytes) + crdt::dot_key_bytes + 32;
+    return std::min(HistoryService::page_max, limits::fetch_bytes / record - places_beside_page);
+}
+
+static_assert(page_max_for(limits::key_bytes) >= HistoryService::page_min &&
+              page_max_for(limits::key_bytes) < HistoryService::page_max);
 
 std::uint64_t tag_of(std::uint64_t number, std::uint64_t slot) {
     return tag_base | number << slot_bits | slot;
@@ -100,6 +109,17 @@ PastChange change_of(const crdt::Batch& batch, const crdt::Section& section,
     change.trace = shown_trace(section.trace, 0).trace;
     change.age = age_of(HybridTime::of(change.written_ms, 0), now);
     return change;
+}
+
+// About what the change takes in an answer, without its value.
+std::size_t bytes_beside_value(const PastChange& change) {
+    constexpr std::size_t numbers = 64;
+    return numbers + change.version.size() + change.node.size() + change.agent.size() +
+           change.reason.size() + change.trace.size() + change.act.size();
+}
+
+bool is_same_batch(const crdt::Place& a, const crdt::Place& b) {
+    return a.dot.origin == b.dot.origin && a.batch == b.batch;
 }
 
 // A cursor is the place of a change. After this mark it names the version of a strict key.
@@ -184,7 +204,9 @@ void HistoryService::begin_reading(Waiting waiting, const Turn& turn) {
         return;
     }
     const std::uint64_t number = ++last_number_;
-    Reading reading{waiting.call, std::move(waiting.ask), std::move(*after)};
+    const std::size_t count =
+        std::clamp<std::size_t>(waiting.ask.max, 1, page_max_for(waiting.ask.key.size()));
+    Reading reading{waiting.call, std::move(waiting.ask), std::move(*after), count};
     reading.runs = filters_.runs_with(reading.ask.key, crdt::rank_in_tail(reading.after));
     const crdt::Volumes& volumes = store_.volumes();
     for (std::uint64_t each = volumes.current() + 1; each > volumes.oldest(); --each) {
@@ -210,14 +232,14 @@ void HistoryService::read_on(std::uint64_t tag, std::span<const FetchedRecord> r
             reading.take_places(records);
         }
         if (--reading.searches == 0) reading.fetch_runs(number, turn);
-        if (reading.searches == 0) reading.fetch_batches(number, turn);
     } else if (reading.slots[slot].has_piece) {
         reading.take_piece(reading.slots[slot], records, store_);
     } else {
-        reading.take_batch(reading.slots[slot], tag, records, turn);
+        reading.take_batch(number, slot, records, turn);
     }
+    if (reading.searches + reading.batches == 0) reading.fetch_batches(number, turn);
     if (reading.searches + reading.batches > 0) return;
-    turn.out.answer(reading.call, Ok{reading.page(store_.volumes().since_ms())});
+    turn.out.answer(reading.call, Ok{reading.take_page(store_.volumes().since_ms())});
     reading_.erase(found);
 }
 
@@ -270,20 +292,17 @@ void HistoryService::take_gap(std::uint64_t number, std::span<const FetchedRecor
     if (rest.first <= rest.last) gaps_.push_back(rest);
 }
 
-std::size_t HistoryService::Reading::count() const {
-    return std::clamp<std::size_t>(ask.max, 1, page_max);
-}
-
 // One place beyond the page shows that there are more.
 void HistoryService::Reading::add_place(const crdt::Place& place) {
     Bytes tail = crdt::tail_of(place);
     if (tail <= after) return;
     places.emplace(std::move(tail), place);
-    if (places.size() > count() + 1) places.erase(std::prev(places.end()));
+    if (places.size() > count + 1) places.erase(std::prev(places.end()));
 }
 
 void HistoryService::Reading::take_places(std::span<const FetchedRecord> records) {
-    for (const FetchedRecord& record : records.first(std::min(places_needed, records.size()))) {
+    const std::size_t needed = std::min(count + places_beside_page, records.size());
+    for (const FetchedRecord& record : records.first(needed)) {
         if (const auto place = crdt::place_of(record.key, record.value)) add_place(*place);
     }
 }
@@ -297,43 +316,58 @@ void HistoryService::Reading::take_run(std::span<const FetchedRecord> records) {
 
 // It fetches no run that is older than all places of a full page.
 void HistoryService::Reading::fetch_runs(std::uint64_t number, const Turn& turn) {
-    const HybridTime oldest = places.size() > count() ? places.rbegin()->second.rank : HybridTime{};
+    // The changes of a rarely written key are far apart. Its client may want only the newest ones.
+    if (runs_fetched >= runs_max)
+        count = std::min(count, std::max(places.size(), page_min + 1) - 1);
+    const HybridTime oldest = places.size() > count ? places.rbegin()->second.rank : HybridTime{};
     for (std::size_t i = 0; i < ranges_max && !runs.empty() && runs.back().newest >= oldest; ++i) {
         fetch_batch_range(tag_of(number, run_slot), runs.back().batches, turn);
         runs.pop_back();
         ++searches;
+        ++runs_fetched;
     }
 }
 
+// The sizes of the changes are unknown until they arrive, so it fetches only some at a time.
 void HistoryService::Reading::fetch_batches(std::uint64_t number, const Turn& turn) {
-    more = places.size() > count();
-    for (const auto& [tail, place] : places) {
-        if (slots.size() == count()) break;
-        const Bytes batch = place.batch_key();
-        turn.out.fetch(tag_of(number, slots.size()), Table::batches, batch, batch);
-        slots.push_back({place, to_hex(tail), {}, 0});
+    if (bytes > limits::page_bytes) return;
+    const std::size_t first = slots.size();
+    while (!places.empty() && slots.size() < std::min(count, first + changes_max)) {
+        const auto next = places.extract(places.begin());
+        const crdt::Place& place = next.mapped();
+        if (slots.size() == first || !is_same_batch(slots.back().place, place)) {
+            const Bytes batch = place.batch_key();
+            turn.out.fetch(tag_of(number, slots.size()), Table::batches, batch, batch);
+            ++batches;
+        }
+        slots.push_back({place, to_hex(next.key()), {}, 0});
     }
-    batches = slots.size();
 }
 
-void HistoryService::Reading::take_batch(Slot& slot, std::uint64_t tag,
+// The batch is that of the slot `first`, and perhaps of the next ones.
+void HistoryService::Reading::take_batch(std::uint64_t number, std::size_t first,
                                          std::span<const FetchedRecord> records, const Turn& turn) {
     --batches;
     if (records.empty()) return;
     const auto batch = crdt::stored_batch(records.front().value);
     if (!batch) return;
-    batch->each_operation([&](const crdt::Section& section, const crdt::Operation& operation,
-                              const crdt::Dot& dot) {
-        if (dot == slot.place.dot) {
+    std::size_t end = first + 1;
+    while (end < slots.size() && is_same_batch(slots[first].place, slots[end].place)) ++end;
+    batch->each_operation(
+        [&](const crdt::Section& section, const crdt::Operation& operation, const crdt::Dot& dot) {
+            std::size_t index = first;
+            while (index < end && slots[index].place.dot != dot) ++index;
+            if (index == end) return;
+            Slot& slot = slots[index];
             slot.change = change_of(*batch, section, operation, slot.place, turn.now.mesh_time());
+            slot.bytes = bytes_beside_value(*slot.change) + operation.value.size();
+            bytes += slot.bytes;
             slot.has_piece = operation.piece || has_blob_marker(operation.value);
-        }
-    });
-    slot.bytes = records.front().value.size();
-    if (!slot.has_piece) return;
-    ++batches;
-    const Bytes piece = crdt::key_of(slot.place.dot);
-    turn.out.fetch(tag, Table::pieces, piece, piece);
+            if (!slot.has_piece) return;
+            ++batches;
+            const Bytes piece = crdt::key_of(dot);
+            turn.out.fetch(tag_of(number, index), Table::pieces, piece, piece);
+        });
 }
 
 void HistoryService::Reading::take_piece(Slot& slot, std::span<const FetchedRecord> records,
@@ -351,19 +385,22 @@ void HistoryService::Reading::take_piece(Slot& slot, std::span<const FetchedReco
         const auto record = quorum::Record::from(*value);
         slot.change->act = record ? quorum::name_of(record->step) : std::string_view();
     }
-    slot.bytes += whole_size(*value);
+    const std::size_t size = whole_size(*value);
+    slot.bytes += size;
+    bytes += size;
 }
 
 // Several nodes can replicate one version of a strict key. A page lists the oldest of its copies.
-HistoryPage HistoryService::Reading::page(std::uint64_t since_ms) const {
+HistoryPage HistoryService::Reading::take_page(std::uint64_t since_ms) {
     const std::string listed_before = ask.after.substr(ask.after.find(history_version_mark) + 1);
     HistoryPage page;
-    page.more = more;
+    page.more = !places.empty();
     page.since_ms = since_ms;
-    std::size_t bytes = 0;
-    for (const Slot& slot : slots) {
-        bytes += slot.bytes;
-        if (bytes > limits::page_bytes && !page.last.empty()) {
+    std::size_t listed_bytes = 0;
+    std::set<std::string> strict_versions;
+    for (Slot& slot : slots) {
+        listed_bytes += slot.bytes;
+        if (listed_bytes > limits::page_bytes && !page.last.empty()) {
             page.more = true;
             break;
         }
@@ -372,13 +409,14 @@ HistoryPage HistoryService::Reading::page(std::uint64_t since_ms) const {
             page.since_ms = std::max(page.since_ms, slot.place.rank.ms() + 1);
             continue;
         }
-        const std::string& version = slot.change->version;
-        if (slot.change->type == KeyType::strict) page.last += history_version_mark + version;
-        if (is_copy_of(*slot.change, listed_before)) continue;
-        PastChange change = *slot.change;
-        const auto newer = std::ranges::find_if(
-            page.changes, [&](const PastChange& each) { return is_copy_of(each, version); });
-        if (newer != page.changes.end()) {
+        PastChange& change = *slot.change;
+        const bool is_strict = change.type == KeyType::strict;
+        if (is_strict) page.last += history_version_mark + change.version;
+        if (is_copy_of(change, listed_before)) continue;
+        if (is_strict && !strict_versions.insert(change.version).second) {
+            const auto newer = std::ranges::find_if(page.changes, [&](const PastChange& each) {
+                return is_copy_of(each, change.version);
+            });
             if (change.value_gone) change = std::move(*newer);
             page.changes.erase(newer);
         }

@@ -16,6 +16,7 @@
 // Not thread safe.
 #pragma once
 
+#include "base/limits.hpp"
 #include "base/records.hpp"
 #include "crdt/batch_filters.hpp"
 #include "crdt/history.hpp"
@@ -39,9 +40,12 @@ class HistoryService final : public Service {
 public:
     using Asks = std::tuple<HistoryAsk>;
 
-    static constexpr std::size_t page_max = 32;    // changes, each with a batch to fetch
-    static constexpr std::size_t reading_max = 4;  // pages at a time; more wait
-    static constexpr std::size_t ranges_max = 8;   // that a pass or a page fetches at a time
+    static constexpr std::size_t page_max = limits::page_items;
+    static constexpr std::size_t page_min = 32;     // changes that are worth any search of the log
+    static constexpr std::size_t runs_max = 16;     // that a page searches for further changes
+    static constexpr std::size_t changes_max = 32;  // that a page fetches at a time
+    static constexpr std::size_t reading_max = 4;   // pages at a time; more wait
+    static constexpr std::size_t ranges_max = 8;    // that a pass or a page fetches at a time
 
     explicit HistoryService(const Cores& cores);
 
@@ -77,25 +81,26 @@ private:
     struct Reading {
         CallId call;
         HistoryAsk ask;
-        Bytes after;  // the tail of the cursor
+        Bytes after;        // the tail of the cursor
+        std::size_t count;  // of the changes that the page may have
         std::vector<Slot> slots = {};
         std::size_t searches = 0;  // awaited: ranges of the index, and runs
         std::size_t batches = 0;   // awaited, and pieces
-        bool more = false;
-        std::map<Bytes, crdt::Place> places = {};  // by the tail of the record: newest first
+        std::size_t runs_fetched = 0;
+        std::size_t bytes = 0;                     // of all slots
+        std::map<Bytes, crdt::Place> places = {};  // without a slot yet, by tail: newest first
         std::vector<crdt::BatchFilters::Candidate> runs = {};  // not fetched yet, the newest last
 
-        [[nodiscard]] std::size_t count() const;
         void add_place(const crdt::Place& place);
         void take_places(std::span<const FetchedRecord> records);
         void take_run(std::span<const FetchedRecord> records);
         void fetch_runs(std::uint64_t number, const Turn& turn);
         void fetch_batches(std::uint64_t number, const Turn& turn);
-        void take_batch(Slot& slot, std::uint64_t tag, std::span<const FetchedRecord> records,
-                        const Turn& turn);
+        void take_batch(std::uint64_t number, std::size_t first,
+                        std::span<const FetchedRecord> records, const Turn& turn);
         void take_piece(Slot& slot, std::span<const FetchedRecord> records,
                         const crdt::Store& store);
-        [[nodiscard]] HistoryPage page(std::uint64_t since_ms) const;
+        [[nodiscard]] HistoryPage take_page(std::uint64_t since_ms);
     };
 
     void begin_next(const Turn& turn);

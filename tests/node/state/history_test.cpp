@@ -1,6 +1,7 @@
 // The history of a key, read out of a node's log.
 #include "base/limits.hpp"
 #include "base/protocol.hpp"
+#include "base/rng.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/upgrade.hpp"
 #include "tests/node/village.hpp"
@@ -186,6 +187,72 @@ TEST_CASE("large values of a history do not fit into one page", "[node][history]
         mesh.write(0, WriteStep::set("page", std::string(60'000, 'x')), std::to_string(i));
     }
     CHECK(mesh.history(1, "page").size() == 9);
+}
+
+TEST_CASE("hundreds of small changes fit into one page", "[node][history]") {
+    Pair mesh;
+    mesh.restart(1, large_log);
+    const std::int64_t steps = GENERATE(1, 20, 250);
+    for (std::int64_t written = 0; written < 500;) {
+        WriteAsk ask;
+        for (int i = 0; i < steps; ++i) ask.steps.push_back(WriteStep::set("n", written++));
+        REQUIRE(mesh.ask<Written>(0, ask));
+    }
+    mesh.run(100ms);
+    for (const std::size_t asked : {0U, 1U}) {
+        const HistoryPage page = mesh.ask<HistoryPage>(asked, HistoryAsk{"n", {}, 1000}).value();
+        CHECK_FALSE(page.more);
+        std::int64_t expected = 500;
+        for (const PastChange& change : page.changes) REQUIRE(change.value == Value(--expected));
+        CHECK(expected == 0);
+    }
+}
+
+TEST_CASE("large and small pages list the same changes of any size", "[node][history]") {
+    Pair mesh;
+    mesh.restart(1, large_log);
+    const std::uint64_t seed = GENERATE(1U, 2U);
+    const std::string key(seed == 1 ? 1 : limits::key_bytes, 'k');
+    Rng rng(seed);
+    std::size_t written = 0;
+    for (; written < 1200; mesh.run(1ms)) {
+        WriteAsk ask;
+        for (std::uint64_t left = 1 + rng.below(50); left > 0; --left, ++written) {
+            const std::size_t size = rng.below(rng.chance(1, 20) ? 3000 : 300);
+            ask.steps.push_back(WriteStep::set(key, std::string(size, 'x')));
+        }
+        mesh.call(rng.below(2), ask);
+    }
+    mesh.run(100ms);
+    const auto is_same = [](const PastChange& a, const PastChange& b) {
+        return a.version == b.version && a.value == b.value && a.value_gone == b.value_gone;
+    };
+    for (const std::size_t asked : {0U, 1U}) {
+        const auto changes = mesh.history(asked, key, 1000);
+        CHECK(changes.size() == written);
+        CHECK(std::ranges::equal(changes, mesh.history(asked, key, 32), is_same));
+    }
+}
+
+TEST_CASE("a large page ends at a number of bytes", "[node][history]") {
+    Pair mesh;
+    for (int i = 0; i < 8; ++i) {
+        const WriteStep step = WriteStep::set("text", std::string(1000, 'x'));
+        REQUIRE(mesh.ask<Written>(0, WriteAsk{std::vector(50, step), {}}));
+    }
+    const HistoryPage page = mesh.ask<HistoryPage>(0, HistoryAsk{"text", {}, 1000}).value();
+    CHECK(page.more);
+    CHECK(page.changes.size() > 100);
+    CHECK(page.changes.size() * 1000 < limits::page_bytes);
+}
+
+TEST_CASE("a large page of a rarely written key does not search the whole log", "[node][history]") {
+    Pair mesh;
+    mesh.write_rounds(100);
+    const HistoryPage page = mesh.ask<HistoryPage>(0, HistoryAsk{"hot", {}, 1000}).value();
+    CHECK(page.more);
+    CHECK(page.changes.size() > 32);
+    CHECK(mesh.history(0, "hot", 1000).size() == 400);
 }
 
 TEST_CASE("a key that nobody wrote has no history", "[node][history]") {
