@@ -8,6 +8,7 @@
 #include "crdt/history.hpp"
 
 #include <algorithm>
+#include <iterator>
 
 namespace starling::crdt {
 
@@ -26,15 +27,20 @@ std::vector<BatchRange> BatchFilters::gaps() const {
 
 void BatchFilters::add(const Dot& first, ByteView record, std::uint64_t volume) {
     std::vector<Run>& runs = runs_[first.origin];
-    STARLING_ASSERT(runs.empty() || runs.back().last < first.counter);  // I1
+    auto after = std::ranges::upper_bound(runs, first.counter, {}, &Run::first);
+    const Run* before = after == runs.begin() ? nullptr : &*std::prev(after);
+    STARLING_ASSERT(before == nullptr || before->last < first.counter);
     const std::size_t bytes = dot_key_bytes + record.size();
-    if (runs.empty() || runs.back().bytes + bytes > run_bytes) runs.push_back({first.counter});
-    Run& run = runs.back();
+    if (before == nullptr || before->next != first.counter || before->bytes + bytes > run_bytes) {
+        after = std::next(runs.insert(after, Run{first.counter}));  // I2
+    }
+    Run& run = *std::prev(after);
     run.last = first.counter;
     run.volume = volume;
     run.bytes += bytes;
     const auto batch = stored_batch(record);
     if (!batch) return;
+    run.next = batch->last() + 1;
     batch->each_operation([&](const Section&, const Operation& operation, const Dot&) {
         if (!has_history(operation)) return;
         run.filter.resize(filter_bytes);

@@ -6,9 +6,9 @@
 // A run is a sequence of batches of one origin, with a Bloom filter of the keys that they change.
 //
 // Invariants:
-//   I1  The runs of an origin hold all of its stored batches up to their last one, so the others
-//       are in gaps().
-//   I2  One fetch returns all batches of a run.
+//   I1  Between two passes over the gaps, the runs of an origin hold all of its stored batches up
+//       to their last one, so the others are in gaps().
+//   I2  No counter is missing within a run, and one fetch returns all of its batches.
 //
 // Not thread safe.
 #pragma once
@@ -45,7 +45,7 @@ public:
     [[nodiscard]] std::vector<BatchRange> gaps() const;
 
     // Takes a record of Table::batches, which is in `volume` or an earlier one.
-    // REQUIRES: the batches of an origin come in order.
+    // REQUIRES: no batch comes twice.
     void add(const Dot& first, ByteView record, std::uint64_t volume);
 
     // Forgets the runs whose volumes have been dropped.
@@ -58,6 +58,7 @@ private:
     struct Run {
         std::uint64_t first = 0;  // the counters with which its first and last batch begin
         std::uint64_t last = 0;
+        std::uint64_t next = 0;  // with which the batch after them begins
         std::uint64_t volume = 0;
         std::size_t bytes = 0;
         HybridTime oldest{UINT64_MAX};  // the ranks of its changes

@@ -282,14 +282,24 @@ void HistoryService::take_gap(std::uint64_t number, std::span<const FetchedRecor
         last = first;
     }
     if (!last) return;
-    rest.first = {last->origin, last->counter + 1};
+    const crdt::Dot begin = std::exchange(rest.first, {last->origin, last->counter + 1});
     // The pass stops at the origin's present head, or it would follow a busy writer for ever.
     const auto head = store_.heads().find(last->origin);
     if (head != store_.heads().end() && rest.last.origin != last->origin) {
         gaps_.push_back({{last->origin, UINT64_MAX}, rest.last});
         rest.last = {last->origin, head->second.counter};
     }
-    if (rest.first <= rest.last) gaps_.push_back(rest);
+    if (rest.last < rest.first) return;
+    // On a node that stores writes, each fetch waits for a commit and perhaps for a chore of the
+    // journal. The parts of a divided gap wait together.
+    if (begin.origin == rest.last.origin && gaps_.size() + fetched_.size() + 1 < ranges_max) {
+        const std::uint64_t half = (rest.last.counter - rest.first.counter) / 2;
+        if (half > rest.first.counter - begin.counter) {
+            gaps_.push_back({{begin.origin, rest.first.counter + half + 1}, rest.last});
+            rest.last.counter = rest.first.counter + half;
+        }
+    }
+    gaps_.push_back(rest);
 }
 
 // One place beyond the page shows that there are more.

@@ -340,6 +340,17 @@ TEST_CASE("only the first request for a history reads the whole log", "[node][hi
     CHECK(reads_for("hot") < 100);
 }
 
+TEST_CASE("the first request for a history reads a long log in parts, and misses nothing",
+          "[node][history]") {
+    Pair mesh;
+    mesh.restart(1, large_log);
+    mesh.write_rounds(200);
+    mesh.reads_slowly = GENERATE(false, true);
+    CHECK(mesh.pages(0, "hot", 32) == mesh.pages(1, "hot", 32));
+    mesh.write_rounds(1);
+    CHECK(mesh.history(0, "hot", 1000).size() == 2 * static_cast<std::size_t>(mesh.writes));
+}
+
 TEST_CASE("a history is answered while both nodes write in every turn", "[node][history]") {
     Pair mesh;
     mesh.reads_slowly = true;
