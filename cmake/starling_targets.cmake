@@ -171,10 +171,15 @@ function(starling_program)
     return()
   endif()
   add_executable(starling_program ${PROJECT_SOURCE_DIR}/cli/main.cpp)
-  file(RELATIVE_PATH libraries_from_programs
-    /${CMAKE_INSTALL_BINDIR} /${CMAKE_INSTALL_LIBDIR})
-  set_target_properties(starling_program PROPERTIES
-    OUTPUT_NAME starling INSTALL_RPATH "\$ORIGIN/${libraries_from_programs}")
+  set_target_properties(starling_program PROPERTIES OUTPUT_NAME starling)
+  # CMake reserves room for this path with empty entries, so the loader would look for each of the
+  # system's libraries in the current directory first. Only a shared libstarling needs the path.
+  if(BUILD_SHARED_LIBS)
+    file(RELATIVE_PATH libraries_from_programs
+      /${CMAKE_INSTALL_BINDIR} /${CMAKE_INSTALL_LIBDIR})
+    set_target_properties(starling_program PROPERTIES
+      INSTALL_RPATH "\$ORIGIN/${libraries_from_programs}")
+  endif()
   starling_compile(starling_program)
   # CMake's own units have absolute paths, so another clone would miss them in the compiler cache.
   set_target_properties(starling_program PROPERTIES UNITY_BUILD OFF)
