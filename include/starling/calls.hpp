@@ -83,7 +83,7 @@ inline constexpr std::chrono::nanoseconds quorum_timeout = std::chrono::seconds(
                                                             std::uint32_t max = 32);
 [[nodiscard]] STARLING_EXPORT Request<HistoryPage> history(const std::string& key,
                                                            const std::string& after = {},
-                                                           std::uint32_t max = 32);
+                                                           std::uint32_t max = 1000);
 [[nodiscard]] STARLING_EXPORT Stream<StateChange> watch(const std::string& prefix,
                                                         WatchFrom from = WatchFrom::current);
 [[nodiscard]] STARLING_EXPORT Request<Published> publish(const Publication& event,

@@ -218,11 +218,11 @@ public:
                                                 std::uint32_t max = 32) const;
 
     // Returns who changed a key, how, when and why, the newest change first: up to `max` changes
-    // (at most 32) behind `after`, which is HistoryPage::last of the page before.  They come from
-    // this node's log.
+    // (at most 1,000) behind `after`, which is HistoryPage::last of the page before.  A page may
+    // end earlier, and `more` says whether others follow.  The changes come from this node's log.
     [[nodiscard]] Pending<HistoryPage> history(const std::string& key,
                                                const std::string& after = {},
-                                               std::uint32_t max = 32) const;
+                                               std::uint32_t max = 1000) const;
 
     // Delivers the current entries of all keys with this prefix, then one `caught_up`, then every
     // change; `lagged` as with members.  WatchFrom::now delivers changes only.  After `lagged` it
