@@ -25,6 +25,8 @@ constexpr Duration back_within = 5s;
 constexpr Duration answer_within = 4s;
 constexpr Duration try_again_after = 500ms;
 constexpr int renewals_per_term = 4;
+constexpr int renewal_batches_per_term = 32;
+constexpr Duration renewal_batches_apart_max = 250ms;  // or long terms would make large batches
 // A renewal takes three round trips after a rival's request, and an acquisition takes two.
 constexpr int round_trips_to_renew = 4;
 constexpr int round_trips_in_term = 10;
@@ -52,6 +54,14 @@ std::string record_key(const std::string& name, const SessionId& session) {
 
 bool is_lease_of_lock(const std::string& name) {
     return quorum::is_beside(quorum::lease_name(name), "");
+}
+
+// Renewals that are due at the same moment share their messages and syncs, which cost far more than
+// the renewals themselves. The time is rounded down, so no renewal has less time to succeed.
+BootTime next_renewal(BootTime now, Duration term) {
+    const Duration apart = std::min(term / renewal_batches_per_term, renewal_batches_apart_max);
+    const BootTime due = now + term / renewals_per_term;
+    return due - due.time_since_epoch() % apart;
 }
 
 // For a program that names none: nobody else can name it.
@@ -347,7 +357,7 @@ void Holds::go_on(const Key& key, Hold& hold, const quorum::CallEnded& ended, co
     // A response that was slow leaves less time for the next renewal.
     const Duration needed = std::max(hold.term / 2, round_trips_to_renew * round_trip());
     const BootTime latest = hold.program ? std::max(now, hold.until - needed) : hold.until;
-    timers_.set(key, std::min(latest, now + hold.term / renewals_per_term));
+    timers_.set(key, std::min(latest, next_renewal(now, hold.term)));
 }
 
 void Holds::tell(Hold& hold, const quorum::CallEnded& ended, const Turn& turn) {

@@ -3,6 +3,8 @@
 
 #include <catch2/catch.hpp>
 
+#include <map>
+#include <set>
 #include <string>
 
 namespace starling::node::holds_test {
@@ -53,6 +55,35 @@ TEST_CASE("a lease is held beyond its term while its program listens", "[node][h
     CHECK(house.told(program).mine);
     CHECK(house.answers(program).size() > 10);  // it was told of each renewal
     CHECK_FALSE(house.is_free(1));
+}
+
+TEST_CASE("leases that began at different times are renewed together, and never later",
+          "[node][holds]") {
+    constexpr Duration term = 4s;
+    House house;
+    std::map<CallId, BootTime> renewed;
+    for (int number = 0; number < 40; ++number) {
+        const LeaseHoldAsk ask{"door-" + std::to_string(number), {.term = term}};
+        renewed[house.call(0, ask)] = house.now().boot_time;
+        house.run(23ms);
+    }
+    for (const auto& [program, at] : renewed) REQUIRE_FALSE(house.take_answers(program).empty());
+    std::set<BootTime> moments;
+    std::size_t renewals = 0;
+    for (Duration passed{}; passed < term / 2; passed += 1ms) {
+        house.run(1ms);
+        const BootTime now = house.now().boot_time;
+        for (auto& [program, at] : renewed) {
+            if (house.take_answers(program).empty()) continue;
+            CHECK(count_ms(now - at) <= count_ms(term / 4 + 20ms));  // with the round trips
+            at = now;
+            moments.insert(now);
+            ++renewals;
+        }
+    }
+    CHECK(renewals >= 2 * renewed.size());
+    CHECK(renewals < 3 * renewed.size());
+    CHECK(moments.size() <= 17);
 }
 
 TEST_CASE("a lease is free as soon as its program has ended, whatever its term", "[node][holds]") {
