@@ -51,6 +51,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   groups/groups_test.cpp
   state/history_test.cpp
   coordination/holds_test.cpp
+  coordination/claims_test.cpp
   membership/joining_test.cpp
   state/key_turns_test.cpp
   large_values/large_values_test.cpp

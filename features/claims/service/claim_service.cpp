@@ -213,6 +213,7 @@ void ClaimService::on_tick(const Turn& turn) {
     is_working_ = true;
     Job& job = jobs_.front();
     job.claim.since_ms = static_cast<std::int64_t>(wall_ms(turn.now.wall));
+    job.reads_replica = job.purpose == Purpose::add_for_stream;
     if (job.purpose != Purpose::remove) return read();
     job.patch = {{job.claim.id, Value()}};
     write();
@@ -226,13 +227,18 @@ ClaimService::Job ClaimService::take_job() {
 }
 
 void ClaimService::read() {
-    calls_.ask(LatestAsk{std::string(claims_key), jobs_.front().timeout},
-               [this](const Result<EntryPage>& page, const Turn& turn) { on_read(page, turn); });
+    const auto then = [this](const Result<EntryPage>& page, const Turn& at) { on_read(page, at); };
+    if (jobs_.front().reads_replica) {
+        calls_.ask(GetAsk{std::string(claims_key), KeyType::strict}, then);
+    } else {
+        calls_.ask(LatestAsk{std::string(claims_key), jobs_.front().timeout}, then);
+    }
 }
 
 void ClaimService::on_read(const Result<EntryPage>& page, const Turn& turn) {
-    if (!page) return fail(page.error(), turn);
     Job& job = jobs_.front();
+    const bool may_be_stale = std::exchange(job.reads_replica, false);  // I3
+    if (!page) return may_be_stale ? read() : fail(page.error(), turn);
     const std::vector<Claim> all = claims_on(*page);
     const auto own = std::ranges::find(all, job.claim.id, &Claim::id);
     if (job.purpose == Purpose::resume || is_abandoned(job)) {
@@ -240,6 +246,7 @@ void ClaimService::on_read(const Result<EntryPage>& page, const Turn& turn) {
     }
     const std::string& parent = job.claim.under;
     if (!parent.empty() && std::ranges::find(all, parent, &Claim::id) == all.end()) {
+        if (may_be_stale) return read();
         return fail({ErrorCode::conflict, "claim_over", "the parent claim " + parent + " has ended",
                      "claim the paths without a parent", Changed::no},
                     turn);
@@ -248,6 +255,7 @@ void ClaimService::on_read(const Result<EntryPage>& page, const Turn& turn) {
     job.patch = {{job.claim.id, claim_value(job.claim)}};
     job.untested = job.makes_room ? all : rivals_of(job.claim, all);
     std::erase_if(job.untested, [&](const Claim& claim) { return claim.id == job.claim.id; });
+    if (may_be_stale && !job.untested.empty()) return read();
     if (job.makes_room) job.patch.clear();
     std::ranges::reverse(job.untested);
     test_next_rival();

@@ -11,6 +11,8 @@
 //   I1  A claim is added, and dead claims are removed, only at the version that was checked.
 //   I2  One change of the record is in flight at a time, and changes keep their order. So the
 //       claims of one node do not compete, and a removal follows the addition that it undoes.
+//   I3  This node's replica may be stale, so it is only used to add a claim that has no rival in
+//       it, which I1 verifies. Every refusal follows a read from a quorum.
 //
 // Not thread safe.
 #pragma once
@@ -75,6 +77,7 @@ private:
         std::string version{};          // of the record that was read
         std::vector<Claim> untested{};  // rivals
         Value::Map patch{};
+        bool reads_replica = false;  // instead of asking a quorum (I3)
     };
 
     void on_lease(CallId call, const Result<LeaseAnswer>& answer, const Turn& turn);
