@@ -2,6 +2,7 @@
 
 #include "node/kit/public_values.hpp"
 
+#include <optional>
 #include <utility>
 
 namespace starling::detail {
@@ -15,11 +16,27 @@ StopMarks::Mark new_mark() {
     return std::make_shared<std::atomic<TaskStop>>(TaskStop::none);
 }
 
+// A reader ignores the fields that it does not know, so these two decode node::AssignmentNews
+// without the task's payload and steps.
+struct AssignmentHeading {
+    Award award;
+
+    STARLING_FIELDS(award)
+};
+
+struct NewsHeading {
+    AssignmentHeading assignment;
+    TaskStop stop{};
+    std::optional<BidRequest> bid_request{};
+
+    STARLING_FIELDS(assignment, stop, bid_request)
+};
+
 }  // namespace
 
 void StopMarks::hear(ByteView item) {
     Decoder decoder;
-    const auto told = node::answer_from<node::AssignmentNews>(decoder, item);
+    const auto told = node::answer_from<NewsHeading>(decoder, item);
     if (!told || told->bid_request) return;
     const std::string name = name_of(told->assignment.award);
     const std::scoped_lock held(lock_);
