@@ -400,9 +400,8 @@ void HttpServer::sweep_streams() {
     for (auto& [id, client] : clients_) {
         if (client.gone || client.state != State::streaming || !client.output.empty()) continue;
         if (now - client.since < patience_.heartbeat) {
-            const bool is_quiet = !client.remote && now - client.since >= sweep_every;  // I8
-            if (is_quiet && active_.contains(id) && quiet_.add(client.fd.get(), id))
-                active_.erase(id);
+            if (!client.remote && active_.contains(id) && quiet_.add(client.fd.get(), id))
+                active_.erase(id);  // I8
             continue;
         }
         wake(id).since = now;

@@ -22,7 +22,7 @@
 //       accepting pauses.
 //   I7  A request of a web page (it has an Origin) reaches no handler of a Unix socket, except
 //       after admit_web_pages(). Then, and on a TCP port, the handler checks Origin and Host.
-//   I8  A local stream that has been quiet for a second costs a turn nothing.
+//   I8  A local stream without output costs a turn nothing from the next sweep on.
 //   I9  Under a memory limit, a body above 64 KiB is read and handled only while it has a claim for
 //       its cost. Such requests wait their turn, unread, and are refused if no room appears.
 //   I10 Readers of streams that are behind for a second hold stream_backlog_max() together. Past
