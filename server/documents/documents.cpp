@@ -33,6 +33,114 @@ Value::Map phase_alone(Phase phase) {
     return {{"phase", text_value(name_of(phase))}};
 }
 
+Value::Map without_history(const Assignment& task) {
+    Value::Map document{{"id", task.award.task},
+                        {"epoch", task.award.epoch},
+                        {"skill", task.skill},
+                        {"payload", task.payload},
+                        {"key", task.key},
+                        {"scheduled_at", time_value(scheduled_ms(task.key))},
+                        {"trace", task.trace},
+                        {"traceparent", task.traceparent},
+                        {"attempt", number_value(task.attempt)},
+                        {"deadline_ms", ms_value(task.deadline)},
+                        {"run_limit_ms", ms_value(task.run_limit)},
+                        {"agent", task.agent},
+                        {"deadline_left_ms", ms_value(task.deadline_left)},
+                        {"behind", task.behind},
+                        {"bid", shown("bid", task.bid)}};
+    if (!task.saved.is_null()) document["saved"] = task.saved;
+    if (!task.inputs.empty()) document["inputs"] = values_by_name(task.inputs);
+    if (!task.feedback.empty()) document["feedback"] = texts_value(task.feedback);
+    return document;
+}
+
+// `start` has the comma, the name and the colon.
+void put_member(std::string& json, std::string_view start, const Value& value) {
+    json.append(start).append(json_text(value));
+}
+
+// REQUIRES: the word needs no escape.
+void put_word(std::string& json, std::string_view start, std::string_view word) {
+    json.append(start).append(1, '"').append(word).append(1, '"');
+}
+
+void put_flag(std::string& json, std::string_view start, bool flag) {
+    json.append(start).append(flag ? "true" : "false");
+}
+
+void append_step(std::string& json, const TaskStep& step) {
+    const auto& [name, kind, value, details, at_ms] = step;
+    if (kind == TaskStepKind::owned) return put_member(json, {}, document_of(step));
+    put_member(json, R"({"name":)", name);
+    put_word(json, R"(,"kind":)", name_of(kind));
+    put_member(json, R"(,"value":)", value);
+    put_member(json, R"(,"details":)", details);
+    put_member(json, R"(,"at_ms":)", number_value(at_ms));
+    json += '}';
+}
+
+void append_choice(std::string& json, const TaskChoice& choice) {
+    const auto& [number, how, name, kind, inside, value, open, concurrent, retries, failures,
+                 before_save] = choice;
+    put_member(json, R"({"number":)", number_value(number));
+    put_word(json, R"(,"how":)", name_of(how));
+    if (!name.empty()) put_member(json, R"(,"name":)", name);
+    if (kind != TaskStepKind{}) put_word(json, R"(,"kind":)", name_of(kind));
+    if (!inside.empty()) put_member(json, R"(,"inside":)", inside);
+    if (!value.is_null()) put_member(json, R"(,"value":)", value);
+    if (open / std::chrono::milliseconds{1} != 0)
+        put_member(json, R"(,"open_ms":)", ms_value(open));
+    if (concurrent) json += R"(,"concurrent":true)";
+    if (retries) json += R"(,"retries":true)";
+    if (failures != 0) put_member(json, R"(,"failures":)", number_value(failures));
+    if (before_save) json += R"(,"before_save":true)";
+    json += '}';
+}
+
+void append_call(std::string& json, const RecordedCall& call) {
+    const auto& [name, kind, owned, inside, mark, build, left, before_save, newest, has_result,
+                 failed, built_on, owed, unless_saved] = call;
+    put_member(json, R"({"name":)", name);
+    put_word(json, R"(,"kind":)", owned.empty() ? name_of(kind) : std::string_view(owned));
+    put_member(json, R"(,"inside":)", inside);
+    put_member(json, R"(,"mark":)", mark);
+    put_member(json, R"(,"build":)", build);
+    put_flag(json, R"(,"left":)", left);
+    put_flag(json, R"(,"before_save":)", before_save);
+    put_flag(json, R"(,"newest":)", newest);
+    put_flag(json, R"(,"has_result":)", has_result);
+    put_flag(json, R"(,"failed":)", failed);
+    put_flag(json, R"(,"built_on":)", built_on);
+    put_flag(json, R"(,"owed":)", owed);
+    put_flag(json, R"(,"unless_saved":)", unless_saved);
+    json += '}';
+}
+
+template <class T>
+void append_items(std::string& json, std::string_view start, const std::vector<T>& items,
+                  void (*append)(std::string&, const T&)) {
+    json += start;
+    for (const T& item : items) {
+        if (&item != items.data()) json += ',';
+        append(json, item);
+    }
+    json += ']';
+}
+
+void append_replay(std::string& json, const TaskReplay& replay) {
+    Value::Map rest{{"sent_ms", number_value(replay.sent_ms)}};
+    each_field(replay, [&]<class Field>(std::string_view name, const Field& field) {
+        if (name == "choices" || name == "path" || name == "sent_ms") return;
+        rest[shown_name<Field>(name)] = shown(name, field);
+    });
+    put_member(json, R"(,"replay":)", std::move(rest));
+    json.pop_back();
+    append_items(json, R"(,"choices":[)", replay.choices, append_choice);
+    append_items(json, R"(,"path":[)", replay.path, append_call);
+    json += '}';
+}
+
 }  // namespace
 
 // All ones until the node has looked for the first time.
@@ -127,27 +235,19 @@ Value::Map document_of(const Task& task) {
 }
 
 Value::Map document_of(const Assignment& task) {
-    Value::Map document{{"id", task.award.task},
-                        {"epoch", task.award.epoch},
-                        {"skill", task.skill},
-                        {"payload", task.payload},
-                        {"key", task.key},
-                        {"scheduled_at", time_value(scheduled_ms(task.key))},
-                        {"trace", task.trace},
-                        {"traceparent", task.traceparent},
-                        {"attempt", number_value(task.attempt)},
-                        {"deadline_ms", ms_value(task.deadline)},
-                        {"run_limit_ms", ms_value(task.run_limit)},
-                        {"agent", task.agent},
-                        {"deadline_left_ms", ms_value(task.deadline_left)},
-                        {"behind", task.behind},
-                        {"bid", shown("bid", task.bid)}};
+    Value::Map document = without_history(task);
     if (!task.steps.empty()) document["steps"] = shown("steps", task.steps);
-    if (!task.saved.is_null()) document["saved"] = task.saved;
-    if (!task.inputs.empty()) document["inputs"] = values_by_name(task.inputs);
-    if (!task.feedback.empty()) document["feedback"] = texts_value(task.feedback);
     if (task.replay) document["replay"] = document_of(*task.replay);
     return document;
+}
+
+std::string assignment_json(const Assignment& task) {
+    std::string json = json_text(without_history(task));
+    json.pop_back();
+    if (!task.steps.empty()) append_items(json, R"(,"steps":[)", task.steps, append_step);
+    if (task.replay) append_replay(json, *task.replay);
+    json += '}';
+    return json;
 }
 
 Value::Map document_of(const TaskStep& step) {

@@ -43,6 +43,10 @@ namespace starling::cli {
 [[nodiscard]] Value::Map document_of(const Award& award, TaskStop why);
 [[nodiscard]] Value::Map document_of(const Decision& decision);  // decisions.cpp
 
+// The JSON of document_of(task), with its members in another order. Each run of a task gets all its
+// steps, so this prints them without making a map of each.
+[[nodiscard]] std::string assignment_json(const Assignment& task);
+
 template <Described T>
 [[nodiscard]] Value::Map document_of(const T& whole);
 

@@ -1,5 +1,6 @@
 starling_test(cli PROGRAM cli_test
   SOURCES acp_test.cpp arguments_test.cpp bench_client_test.cpp bench_history_test.cpp
+    assignment_json_test.cpp
     catalogue_test.cpp commands_test.cpp follow_test.cpp http_server_test.cpp load_numbers_test.cpp
     load_source_test.cpp mcp_protocol_test.cpp programs_test.cpp results_test.cpp sim_child_test.cpp
     sim_commands_test.cpp sim_sweep_test.cpp simulate_test.cpp new_agent_test.cpp help_test.cpp

@@ -154,7 +154,7 @@ void serve_tasks(Node& node, const HttpRequest& request, const Exchange& exchang
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto assigned = [exchange, weak](Task task) {
         begin_worker_stream(weak);
-        exchange.push_assignment("task", json_text(document_of(task)));
+        exchange.push_assignment("task", assignment_json(task.assignment()));
         static_cast<void>(task.release());  // whoever reads the stream reports
     };
     const auto refused = [exchange, weak](const Error& error) {
