@@ -110,6 +110,12 @@ void Registers::refuse(const Request& request, Reason reason, Effects& out) {
 }
 
 void Registers::submit(Request request, Moment now, Effects& out) {
+    // The key of a transaction was often last changed by another node. This node's voter knows that
+    // round, which saves the ballot that would be lost to learn it. A locked key is left out,
+    // because a higher ballot would delay its release.
+    const bool is_of_transaction = intent_edit_of(request.operation.change) != nullptr;
+    if (is_of_transaction && acceptor_ && acceptor_->intent_under(request.name) == nullptr)
+        on_promised(request.name, acceptor_->promised(request.name).round);
     Proposer& proposer = proposer_of(request.name);
     const std::size_t before = proposer.waiting();
     proposer.submit({request.ticket, std::move(request.operation), request.deadline}, now, out);

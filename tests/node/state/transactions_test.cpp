@@ -194,6 +194,22 @@ TEST_CASE("voters delete the decision slots of an idle node", "[transactions]") 
     CHECK(mesh.run_until([&] { return mesh.rows(0, Table::registers) <= before; }, 120s));
 }
 
+TEST_CASE("voters that take turns at the same keys lose no ballot", "[transactions]") {
+    Bank mesh;
+    std::size_t refusals = 0;
+    mesh.drops = [&](std::size_t /*from*/, std::size_t /*to*/, Kind kind) {
+        if (kind == Kind::conflict) ++refusals;
+        return false;
+    };
+    std::int64_t amount = 0;
+    for (const std::size_t voter : {0U, 0U, 0U, 1U, 0U, 2U, 2U, 1U, 0U}) {
+        must(mesh.reply(voter, transfer(++amount)));
+        mesh.run(50ms);
+    }
+    CHECK(refusals == 0);
+    CHECK(mesh.balance(1, false) == amount);
+}
+
 TEST_CASE("a transaction cannot name a key twice", "[transactions]") {
     Bank mesh;
     WriteAsk twice = transfer(1);
