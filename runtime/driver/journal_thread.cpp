@@ -14,9 +14,11 @@ constexpr std::size_t lingering_max = 64;  // turns
 
 }  // namespace
 
-JournalThread::JournalThread(std::unique_ptr<journal::Journal> journal, OnFailure on_failure)
+JournalThread::JournalThread(std::unique_ptr<journal::Journal> journal, OnFailure on_failure,
+                             OnIdle on_idle)
     : journal_(std::move(journal)),
       on_failure_(std::move(on_failure)),
+      on_idle_(std::move(on_idle)),
       folding_(*journal_, fold_handlers()),
       thread_(start_thread("starling-disk", [this] { run(); })) {}
 
@@ -126,8 +128,14 @@ bool JournalThread::commit(const Work& work) {
     for (const Effects* turn : work.turns) tail_.follow(*turn);
     ++commits_;
     durable_.store(work.last, std::memory_order_release);  // I2: the turns are not touched below
-    wake_.ring();
+    const bool is_told = on_idle_ && work.fetches.empty() && is_idle() && on_idle_();
+    if (!is_told) wake_.ring();
     return true;
+}
+
+bool JournalThread::is_idle() {
+    const std::scoped_lock lock(mutex_);
+    return waiting_.empty();
 }
 
 void JournalThread::answer(std::vector<FetchOrder> fetches) {
