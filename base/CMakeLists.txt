@@ -12,6 +12,7 @@ target_sources(starling_base PRIVATE
   durations.cpp
   sizes.cpp
   effects.cpp
+  encoded_value.cpp
   error.cpp
   hash.cpp
   hlc.cpp

@@ -1,6 +1,7 @@
 #include "base/value_codec.hpp"
 
 #include "base/blob_ref.hpp"
+#include "base/encoded_value.hpp"
 #include "base/packed_vectors.hpp"
 #include "base/vectors.hpp"
 
@@ -43,6 +44,21 @@ struct Encode {
         }
     }
 };
+
+void copy_items(Writer& out, ByteView rest) {
+    while (!rest.empty()) {
+        const EncodedItem item = take_encoded_item(rest);
+        if (item.shape == Shape::list) {
+            out.list(item.number);
+        } else if (item.shape == Shape::map) {
+            out.map(item.number);
+        } else if (item.shape == Shape::text) {
+            out.text(text_of(item.contents));
+        } else {
+            encode_value(out, scalar_value(item));
+        }
+    }
+}
 
 // Version f58e42e wrote whole doubles as integers; one that no int64 holds was a double.
 Value decode_whole(Reader& in) {
@@ -91,7 +107,18 @@ Value decode_map(Reader& in) {
 }  // namespace
 
 void encode_value(Writer& out, const Value& value) {
+    if (const ValueEncoding* encoding = encoding_of(value))
+        return copy_items(out, encoding->bytes());
     std::visit(Encode{out}, value.alternatives());
+}
+
+Value scalar_value(const EncodedItem& item) {
+    if (item.shape == Shape::text) return text_of(item.contents);
+    if (item.shape == Shape::uint || item.shape == Shape::sint)
+        return static_cast<std::int64_t>(item.number);
+    if (item.shape == Shape::real) return std::bit_cast<double>(item.number);
+    if (item.shape == Shape::boolean) return item.number != 0;
+    return item.shape == Shape::bytes ? Value(copy_of(item.contents)) : Value();
 }
 
 Value decode_value(Reader& in) {
@@ -124,6 +151,7 @@ Value decode_value(Reader& in) {
 }
 
 Bytes value_bytes(const Value& value) {
+    if (const ValueEncoding* encoding = encoding_of(value)) return encoding->stored;
     Bytes bytes;
     Writer out(bytes);
     out.list(1);
@@ -141,6 +169,7 @@ std::optional<Value> value_from(ByteView bytes) {
 }
 
 void write_value(Writer& out, const Value& value) {
+    if (const ValueEncoding* encoding = encoding_of(value)) return out.bytes(encoding->stored);
     const std::size_t begun = out.begin_bytes();
     out.list(1);
     encode_value(out, value);

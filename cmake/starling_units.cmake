@@ -132,6 +132,7 @@ starling_unit(node decisions COOL services/votes/
 starling_unit(node members COOL "services/(members|recovery)/" founding/ features/overview/)
 starling_unit(node rest COOL .)
 
+starling_unit(runtime json HOT "json/json_(forms|packer|writer)")
 starling_unit(runtime driver WARM api/ backend/ driver/ json/ os/ transport/)
 starling_unit(runtime rest COLD .)
 

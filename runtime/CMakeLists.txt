@@ -84,6 +84,7 @@ target_sources(starling_runtime PRIVATE
   identity/text_file.cpp
   json/decimal.cpp
   json/json_forms.cpp
+  json/json_packer.cpp
   json/json_reader.cpp
   json/json_writer.cpp
   json/typed_durations.cpp

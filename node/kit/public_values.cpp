@@ -1,5 +1,6 @@
 #include "node/kit/public_values.hpp"
 
+#include "base/encoded_value.hpp"
 #include "base/limits.hpp"
 #include "base/value_codec.hpp"
 
@@ -49,6 +50,7 @@ constexpr std::size_t levels_max = limits::codec_depth - 1;  // it is written in
 
 // Whether more than `depth` lists and maps stand in each other.
 bool is_deeper(const Value& value, std::size_t depth) {
+    if (const ValueEncoding* encoding = encoding_of(value)) return encoding->extent.levels > depth;
     const auto* list = value.as<Value::List>();
     const auto* map = value.as<Value::Map>();
     if (list == nullptr && map == nullptr) return false;
@@ -62,6 +64,7 @@ bool is_deeper(const Value& value, std::size_t depth) {
 // As the decoder counts them: a map has two for each entry.
 // NOLINTNEXTLINE(misc-no-recursion): the depth is checked before
 std::size_t items_in(const Value& value) {
+    if (const ValueEncoding* encoding = encoding_of(value)) return encoding->extent.items;
     std::size_t items = 1;
     if (const auto* list = value.as<Value::List>()) {
         for (const Value& inner : *list) items += items_in(inner);
@@ -76,6 +79,8 @@ constexpr std::size_t item_head_max = 9;  // bytes, in msgpack
 // An upper bound of its encoding, which shows that most values fit without encoding them.
 // NOLINTNEXTLINE(misc-no-recursion): the depth is checked before
 std::size_t bytes_at_most(const Value& value) {
+    if (const ValueEncoding* encoding = encoding_of(value))  // it must bound the items too
+        return std::max(encoding->stored.size(), item_head_max * encoding->extent.items);
     std::size_t bytes = item_head_max + length_of(value).value_or(0);
     if (const auto* list = value.as<Value::List>()) {
         for (const Value& inner : *list) bytes += bytes_at_most(inner);

@@ -2,7 +2,10 @@
 
 #include "base/base64.hpp"
 #include "base/bytes.hpp"
+#include "base/encoded_value.hpp"
 
+#include <bit>
+#include <cstring>
 #include <limits>
 #include <string>
 #include <utility>
@@ -24,7 +27,8 @@ std::optional<Value> map_of_pairs(const Value& inner) {
     if (pairs == nullptr) return std::nullopt;
     Value::Map map;
     for (const Value& each : *pairs) {
-        const auto* pair = each.as<Value::List>();
+        const Value both = opened_value(each);
+        const auto* pair = both.as<Value::List>();
         if (pair == nullptr || pair->size() != 2) return std::nullopt;
         const auto* key = pair->front().as<std::string>();
         if (key == nullptr || !map.emplace(*key, pair->back()).second) return std::nullopt;
@@ -32,12 +36,28 @@ std::optional<Value> map_of_pairs(const Value& inner) {
     return map;
 }
 
+template <bool OnlyAscii>
+std::size_t length_before_escape(std::string_view text) {
+    static_assert(std::endian::native == std::endian::little);
+    std::size_t at = 0;
+    for (std::uint64_t word = 0; text.size() - at >= sizeof word; at += sizeof word) {
+        std::memcpy(&word, text.data() + at, sizeof word);
+        const std::uint64_t marks = OnlyAscii ? unusual_marks(word) : escape_marks(word);
+        if (marks != 0) return at + static_cast<std::size_t>(std::countr_zero(marks)) / 8;
+    }
+    for (; at < text.size(); ++at) {
+        const auto byte = static_cast<std::uint8_t>(text[at]);
+        if (byte < ' ' || byte == '"' || byte == '\\' || (OnlyAscii && byte >= 0x80)) break;
+    }
+    return at;
+}
+
 }  // namespace
 
 std::optional<Value> meant_by(const Value::Map& map) {
     if (map.size() != 1) return std::nullopt;
     const auto& [key, inner] = *map.begin();
-    if (key == json_map_form) return map_of_pairs(inner);
+    if (key == json_map_form) return map_of_pairs(opened_value(inner));
     const auto* text = inner.as<std::string>();
     if (text == nullptr) return std::nullopt;
     if (key == json_double_form) return double_named(*text);
@@ -54,21 +74,11 @@ bool is_broken_form(const Value::Map& map) {
 }
 
 std::size_t unescaped_length(std::string_view text) {
-    constexpr std::uint64_t ones = 0x0101'0101'0101'0101;
-    const auto has_byte_below = [](std::uint64_t word, std::uint64_t bound) {
-        return ((word - ones * bound) & ~word & ones * 0x80) != 0;
-    };
-    ByteView rest = view_of(text);
-    for (; rest.size() >= sizeof ones; rest = rest.subspan(sizeof ones)) {
-        const std::uint64_t word = load_u64(rest);
-        if (has_byte_below(word, ' ') || has_byte_below(word ^ ones * '"', 1) ||
-            has_byte_below(word ^ ones * '\\', 1)) {
-            break;
-        }
-    }
-    while (!rest.empty() && rest[0] >= ' ' && rest[0] != '"' && rest[0] != '\\')
-        rest = rest.subspan(1);
-    return text.size() - rest.size();
+    return length_before_escape<false>(text);
+}
+
+std::size_t plain_ascii_length(std::string_view text) {
+    return length_before_escape<true>(text);
 }
 
 }  // namespace starling::io

@@ -3,6 +3,7 @@
 #include "base/assert.hpp"
 #include "base/base64.hpp"
 #include "base/blob_ref.hpp"
+#include "base/encoded_value.hpp"
 #include "base/packed_vectors.hpp"
 #include "base/value_codec.hpp"
 #include "node/core/folded_values.hpp"
@@ -27,8 +28,11 @@ void check_value(std::string_view input) {
     cli::write_stored_json(bytes, json);
     ignore(node::placed_in(bytes), node::FoldedValues().fold(bytes));
     const auto value = value_from(bytes);
+    const auto same = unopened_from(bytes);
+    STARLING_ASSERT(same.has_value() == value.has_value());
     if (!value) return;
     const Bytes canonical = value_bytes(*value);
+    STARLING_ASSERT(value_bytes(*same) == canonical && same->json() == value->json());
     const auto again = value_from(canonical);
     STARLING_ASSERT(again && value_bytes(*again) == canonical);
     // The direct conversion keeps the order of keys, so it only has to agree on canonical bytes.
@@ -43,8 +47,11 @@ void check_value(std::string_view input) {
 void check_vector(std::string_view input) {
     ignore(stored_vector(view_of(input), "v"), with_packed_vector(view_of(input), "v"));
     const auto value = value_from(view_of(input));
+    const auto same = unopened_from(bytes);
+    STARLING_ASSERT(same.has_value() == value.has_value());
     if (!value) return;
     const Bytes canonical = value_bytes(*value);
+    STARLING_ASSERT(value_bytes(*same) == canonical && same->json() == value->json());
     const auto packed = with_packed_vector(canonical, "v");
     if (!packed) return;
     const auto again = value_from(*packed);
