@@ -1,6 +1,7 @@
 #include "node/core/folded_values.hpp"
 
 #include "base/blob_ref.hpp"
+#include "base/encoded_value.hpp"
 #include "base/value_codec.hpp"
 #include "node/calls/call.hpp"
 
@@ -10,24 +11,9 @@
 namespace starling::node {
 namespace {
 
-constexpr std::size_t folded_bytes_min = limits::frame_bytes;
+constexpr std::size_t folded_bytes_min = limits::encoded_value_bytes + 1;  // it must become a blob
 constexpr std::size_t folded_map_fields_max = 64;
 constexpr std::size_t bin32_header_bytes = 5;
-
-// Copies the next element. It fails the reader if that is not a Value in its plain form.
-// NOLINTNEXTLINE(misc-no-recursion): the decoder bounds the depth
-void copy_element(Reader& in, Writer& out) {
-    const Shape shape = in.shape();
-    if (shape == Shape::text) return out.text(in.text());
-    if (shape != Shape::list && shape != Shape::map) return encode_value(out, decode_value(in));
-    const bool is_map = shape == Shape::map;
-    Reader items = is_map ? in.map(limits::codec_items) : in.list(limits::codec_items);
-    is_map ? out.map(items.remaining() / 2) : out.list(items.remaining());
-    while (items.remaining() > 0) {
-        if (is_map) out.text(items.text());
-        copy_element(items, out);
-    }
-}
 
 Bytes stand_in_bytes(std::size_t number) {
     Bytes bytes;
@@ -72,39 +58,29 @@ std::optional<Bytes> FoldedValues::folded_value(ByteView encoded) {
     if (encoded.size() < folded_bytes_min || encoded.size() > limits::large_value_bytes) {
         return std::nullopt;
     }
+    ByteView rest = encoded.subspan(1);
+    const auto whole = encoded.front() == lone_value_tag ? canonical_extent(rest) : std::nullopt;
+    if (!whole || whole->bytes != rest.size() || whole->levels == 0) return std::nullopt;  // I1
     const std::size_t earlier = parts_.size();
-    Decoder decoder;
-    Reader in = decoder.parse(encoded);
-    if (in.shape() != Shape::list && in.shape() != Shape::map) return std::nullopt;
-    Bytes folded;
-    Writer out(folded);
-    out.list(1);
-    Reader ahead = in;
-    Reader entries = in.shape() == Shape::map ? ahead.map(limits::codec_items) : in;
-    if (in.shape() == Shape::map && entries.remaining() <= 2 * folded_map_fields_max) {
-        out.map(entries.remaining() / 2);
-        while (entries.remaining() > 0) {
-            out.text(entries.text());
-            copy_or_fold(entries, folded);
+    const EncodedItem outer = take_encoded_item(rest);
+    Bytes folded{lone_value_tag};
+    if (outer.shape == Shape::map && outer.number <= folded_map_fields_max) {
+        Writer(folded).map(outer.number);
+        while (!rest.empty()) {  // keys and values
+            const EncodedExtent extent = canonical_extent(rest).value();
+            copy_or_fold(rest.first(extent.bytes), extent.levels > 0, folded);
+            rest = rest.subspan(extent.bytes);
         }
     } else {
-        copy_or_fold(in, folded);
+        copy_or_fold(encoded.subspan(1), true, folded);
     }
-    if (in.ok() && parts_.size() > earlier) return folded;
-    parts_.resize(earlier);  // I1
-    return std::nullopt;
+    return parts_.size() > earlier ? std::optional(std::move(folded)) : std::nullopt;
 }
 
-void FoldedValues::copy_or_fold(Reader& in, Bytes& out) {
-    const bool is_container = in.shape() == Shape::list || in.shape() == Shape::map;
-    const std::size_t start = out.size();
-    Writer writer(out);
-    copy_element(in, writer);
-    if (!is_container || out.size() - start < folded_bytes_min) return;
-    const Bytes stand_in = stand_in_bytes(parts_.size());
-    parts_.push_back(copy_of(ByteView(out).subspan(start)));
-    out.resize(start);
-    append(out, stand_in);
+void FoldedValues::copy_or_fold(ByteView item, bool is_container, Bytes& out) {
+    if (!is_container || item.size() < folded_bytes_min) return append(out, item);
+    append(out, stand_in_bytes(parts_.size()));
+    parts_.push_back(copy_of(item));
 }
 
 void FoldedValues::unfold(Bytes& encoded) {

@@ -6,7 +6,7 @@
 // A stand-in replaces a whole value, or a field of a small map such as the data of an event.
 //
 // Invariants:
-//   I1  A folded value is well formed, and within the limits of a large value.
+//   I1  A folded value is canonical, and within the limits of a large value.
 //   I2  A stand-in is a reference (base/blob_ref.hpp). A request that already has the marker of
 //       references is not folded, so a client cannot forge a stand-in.
 //
@@ -35,7 +35,7 @@ public:
 private:
     void fold_fields(Reader& fields, ByteView& rest);
     [[nodiscard]] std::optional<Bytes> folded_value(ByteView encoded);
-    void copy_or_fold(Reader& in, Bytes& out);
+    void copy_or_fold(ByteView item, bool is_container, Bytes& out);
 
     Bytes request_;
     std::vector<Bytes> parts_;  // by the number of their stand-in; empty once unfolded

@@ -44,13 +44,15 @@ public:
         if constexpr (Ask::call.values == Values::large) {
             // The node adds attributes to a message, so a shorter call may need a blob too.
             if (bytes.size() > limits::value_bytes / 2) {
-                if (auto fault = cut(ask)) return fault;
-                if (folded_.has_left()) {  // a large value is in a place that takes none
+                auto fault = cut(ask);
+                // A large value is in a place that takes none, or the size in the error omits it.
+                if (folded_.has_left() && (!fault || fault->name == "value_too_long")) {
                     folded_ = {};
                     blobs_.clear();
                     ask = request_from<Ask>(parts_.decoder, bytes).value();
-                    if (auto fault = cut(ask)) return fault;
+                    fault = cut(ask);
                 }
+                if (fault) return fault;
                 if (!blobs_.empty()) return fault_in_markers(request_bytes(ask));
             }
         }

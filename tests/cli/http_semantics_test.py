@@ -54,6 +54,10 @@ class PreconditionTest(StateTest):
                 self.assertEqual(self.ask(method, path, body, fresh).status, 200)
                 self.assertEqual(self.get(key).status, 200 if body else 404)
 
+    def test_a_refusal_of_a_long_value_counts_its_lists_too(self) -> None:
+        reply = self.put("strict/long", {"a": [0] * 70_000, "b": "x" * 70_000})
+        self.assertIn("the value has 140016 bytes", reply.document["message"])
+
     def test_a_read_honors_both_headers(self):
         self.put("read", 1)
         etag = self.get("read").headers["ETag"]
