@@ -10,6 +10,7 @@ target_sources(starling_server PRIVATE
   console/routes_console.cpp
   documents/decisions.cpp
   documents/documents.cpp
+  documents/entry_json.cpp
   documents/events.cpp
   documents/mail.cpp
   documents/metrics.cpp

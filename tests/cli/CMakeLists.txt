@@ -7,7 +7,7 @@ starling_test(cli PROGRAM cli_test
     publish_test.cpp)
 
 starling_test(cli_values PROGRAM cli_test
-  SOURCES round_trip_test.cpp values_test.cpp)
+  SOURCES round_trip_test.cpp unopened_values_test.cpp values_test.cpp)
 
 starling_script_test(everyday LABELS cluster TIMEOUT 60
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/everyday_test.py)

@@ -1,5 +1,6 @@
 #include "server/routes/requests/fields.hpp"
 
+#include "base/encoded_value.hpp"
 #include "base/field_error.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
@@ -13,7 +14,7 @@ namespace starling::cli {
 Fields Fields::of_body(const HttpRequest& request) {
     Fields fields;
     if (request.body.empty()) return fields;
-    const auto body = request.json ? *request.json : json_value(request.body);
+    const auto body = request.json ? *request.json : json_members(request.body);
     const auto* map = body ? body->as<Value::Map>() : nullptr;
     if (!body)
         fields.error_ = body.error();
@@ -43,16 +44,24 @@ void Fields::fault_inside(std::string_view key, const Fields& object) {
         fault(field_path(key, inner->field), fmt::format("{}: {}", key, inner->message));
 }
 
+Value* Fields::find(std::string_view key) {
+    const auto found = map_.find(key);
+    if (found == map_.end()) return nullptr;
+    taken_.insert(found->first);
+    return &found->second;
+}
+
 const Value& Fields::take(std::string_view key) {
     static const Value null;
-    const auto found = map_.find(key);
-    if (found == map_.end()) return null;
-    taken_.insert(found->first);
-    return found->second;
+    Value* value = find(key);
+    if (value == nullptr) return null;
+    if (encoding_of(*value) != nullptr) *value = opened_value(*value);
+    return *value;
 }
 
 bool Fields::has(std::string_view key) {
-    return !take(key).is_null();
+    const Value* value = find(key);
+    return value != nullptr && !value->is_null();
 }
 
 std::string Fields::text(std::string_view key) {
@@ -89,8 +98,17 @@ Value Fields::value(std::string_view key) {
 }
 
 Value Fields::required_value(std::string_view key) {
+    return opened_value(required_unopened(key));
+}
+
+Value Fields::unopened(std::string_view key) {
+    const Value* value = find(key);
+    return value == nullptr ? Value() : *value;
+}
+
+Value Fields::required_unopened(std::string_view key) {
     if (!map_.contains(key)) fault(key, fmt::format("the field {} is missing", key));
-    return take(key);
+    return unopened(key);
 }
 
 bool Fields::flag(std::string_view key, bool fallback) {

@@ -46,6 +46,11 @@ public:
     [[nodiscard]] std::vector<std::string> texts(std::string_view key);
     [[nodiscard]] Value value(std::string_view key);           // null when missing
     [[nodiscard]] Value required_value(std::string_view key);  // may be null
+
+    // The same, for a value that only goes into a call (base/encoded_value.hpp).
+    [[nodiscard]] Value unopened(std::string_view key);
+    [[nodiscard]] Value required_unopened(std::string_view key);
+
     [[nodiscard]] bool flag(std::string_view key, bool fallback = false);
     [[nodiscard]] std::int64_t amount(std::string_view key);  // may be negative
     [[nodiscard]] std::uint64_t number(std::string_view key, std::uint64_t fallback,
@@ -67,10 +72,11 @@ public:
 private:
     Fields() = default;
 
+    [[nodiscard]] Value* find(std::string_view key);  // null when missing
     [[nodiscard]] const Value& take(std::string_view key);
     [[nodiscard]] std::optional<std::int64_t> whole(std::string_view key, const Value& value);
 
-    Value::Map map_;
+    Value::Map map_;  // take() opens its values
     std::set<std::string, std::less<>> taken_;
     std::optional<Error> error_;
 };

@@ -1,6 +1,8 @@
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
+#include "server/documents/entry_json.hpp"
+#include "server/documents/unopened_answers.hpp"
 #include "server/http/paged_stream.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/requests/fields.hpp"
@@ -67,14 +69,14 @@ WriteStep set_step(Fields& in, const std::string& key, const Value& value, KeyTy
 
 WriteStep step_for(Fields& in, const std::string& key, const std::string& action) {
     if (action.empty() || action == "set") {
-        const Value value = in.required_value("value");
+        const Value value = in.required_unopened("value");
         return set_step(in, key, value, type_in(in));
     }
     if (action == "del" || action == "delete") return WriteStep::del(key);
     if (action == "add") return WriteStep::add(key, in.amount("amount"));
-    if (action == "insert") return WriteStep::insert(key, in.required_value("value"));
-    if (action == "remove") return WriteStep::remove(key, in.required_value("value"));
-    if (action == "patch") return WriteStep::patch(key, in.required_value("value"));
+    if (action == "insert") return WriteStep::insert(key, in.required_unopened("value"));
+    if (action == "remove") return WriteStep::remove(key, in.required_unopened("value"));
+    if (action == "patch") return WriteStep::patch(key, in.required_unopened("value"));
     if (action == "begin" || action == "end") {
         const std::string act = in.required("act");
         WriteStep step = action == "end" ? WriteStep::end(key, act) : WriteStep::begin(key, act);
@@ -105,7 +107,7 @@ WriteStep transaction_step_in(Fields& in) {
     if (action == "publish") {
         Publication event;
         event.type = in.required("type");
-        event.data = in.value("data");
+        event.data = in.unopened("data");
         event.subject = in.text("subject");
         event.attributes = in.value("attributes");
         return WriteStep::publish(event);
@@ -148,12 +150,12 @@ void get_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
     const auto timeout = in.duration("timeout_ms", std::chrono::seconds{4});
     if (const auto error = in.error()) return exchange.fail(*error);
     const std::string key = path_rest(request, state_path);
-    auto asked = latest ? node.latest(key, timeout) : node.get(key, type);
-    asked.then([exchange, key, request](Result<EntryPage> page) {
+    auto asked =
+        node.ask(for_printing(latest ? calls::latest(key, timeout) : calls::get(key, type)));
+    asked.then([exchange, key, request](const Result<EntryPage>& page) {
         if (!page) return exchange.fail(page.error());
         if (!page->entries.empty()) {
-            return exchange.reply(
-                conditional_response(request, etag_of(*page), json_text(document_of(*page))));
+            return exchange.reply(conditional_response(request, etag_of(*page), page_json(*page)));
         }
         exchange.fail({ErrorCode::not_found, "key_missing",
                        "there is no value under " + printable(key),
@@ -164,7 +166,7 @@ void get_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
 
 void put_entry(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
-    const Value value = in.required_value("value");
+    const Value value = in.required_unopened("value");
     const KeyType type = type_in(in);
     const WriteOptions options = options_in(in);
     WriteStep step = set_step(in, path_rest(request, state_path), value, type);
@@ -177,7 +179,7 @@ void put_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
 
 void patch_entry(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
-    const Value patch = in.required_value("value");
+    const Value patch = in.required_unopened("value");
     const WriteOptions options = options_in(in);
     WriteStep step = WriteStep::patch(path_rest(request, state_path), patch);
     take_conditions(in, step);
@@ -236,20 +238,7 @@ void get_snapshot(Node& node, const HttpRequest& request, const Exchange& exchan
     const SnapshotOptions options{in.flag("latest"),
                                   in.duration("timeout_ms", std::chrono::seconds{4})};
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.ask(calls::get_many(keys, options)), exchange, shown_document);
-}
-
-Value::Map keys_document(const EntryPage& page) {
-    Value::Map document = document_of(page);
-    Value::List items;
-    for (const Entry& entry : page.entries) {
-        Value::Map item = document_of(entry);
-        item["value"] = Value();
-        item.erase("siblings");
-        items.emplace_back(std::move(item));
-    }
-    document["items"] = std::move(items);
-    return document;
+    answer_with(node.ask(for_printing(calls::get_many(keys, options))), exchange, shown_document);
 }
 
 void list_entries(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -266,10 +255,13 @@ void list_entries(Node& node, const HttpRequest& request, const Exchange& exchan
     if (const auto error = in.error()) return exchange.fail(*error);
     if (!delimiter.empty())
         return answer_with_prefixes(node, {prefix, delimiter, after, max}, exchange);
-    answer_with(node.ask(calls::list(prefix, after, max, options)), exchange,
-                [options](const EntryPage& page) {
-                    return options.keys_only ? keys_document(page) : document_of(page);
-                });
+    node.ask(for_printing(calls::list(prefix, after, max, options)))
+        .then([exchange, options](const Result<EntryPage>& page) {
+            if (!page) return exchange.fail(page.error());
+            // The exchange may add a remark to the document of an empty page.
+            if (page->entries.empty()) return exchange.reply(Value(document_of(*page)));
+            exchange.reply(HttpResponse{.body = page_json(*page, options.keys_only)});
+        });
 }
 
 void list_contests(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -322,19 +314,20 @@ PagedStream::Fetch entry_pages(Node& node, const std::string& prefix,
                                const std::weak_ptr<KeptWatch>& kept) {
     return [&node, prefix, kept](const std::string& after, const PagedStream::Take& take) {
         const bool ready = node.ready();
-        node.list(prefix, after, watch_page).then([=, &node](Result<EntryPage> page) {
-            if (!page) return take(tl::unexpected<Error>(page.error()));
-            if (ready || !page->entries.empty()) {
-                page->more = page->more || !ready;
-                return take(pieces_of(std::move(*page)));
-            }
-            node.when_ready(ready_within).then([=, &node](const Result<Status>& status) {
-                if (!status && status.error().name == "node_closed")
-                    return take(tl::unexpected<Error>(status.error()));
-                const auto listens = kept.lock();
-                if (listens && *listens) entry_pages(node, prefix, kept)(after, take);
+        node.ask(for_printing(calls::list(prefix, after, watch_page)))
+            .then([=, &node](Result<EntryPage> page) {
+                if (!page) return take(tl::unexpected<Error>(page.error()));
+                if (ready || !page->entries.empty()) {
+                    page->more = page->more || !ready;
+                    return take(pieces_of(std::move(*page)));
+                }
+                node.when_ready(ready_within).then([=, &node](const Result<Status>& status) {
+                    if (!status && status.error().name == "node_closed")
+                        return take(tl::unexpected<Error>(status.error()));
+                    const auto listens = kept.lock();
+                    if (listens && *listens) entry_pages(node, prefix, kept)(after, take);
+                });
             });
-        });
     };
 }
 
@@ -346,13 +339,12 @@ void watch_entries(Node& node, const HttpRequest& request, const Exchange& excha
     const auto kept = std::make_shared<KeptWatch>();
     const auto stream = std::make_shared<PagedStream>(
         exchange, "state", entry_mark(Phase::caught_up), entry_pages(node, prefix, kept));
-    auto watch = node.watch(
-        prefix,
-        [stream](const StateChange& change) {
-            if (change.phase == Phase::lagged) return stream->lag(entry_mark(Phase::lagged));
-            stream->change(entry_piece(change), change.partial);
-        },
-        WatchFrom::now);
+    const auto changed = [stream](const Result<StateChange>& change) {
+        if (!change) return;
+        if (change->phase == Phase::lagged) return stream->lag(entry_mark(Phase::lagged));
+        stream->change(entry_piece(*change), change->partial);
+    };
+    auto watch = node.follow(for_printing(calls::watch(prefix, WatchFrom::now)), changed);
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
     exchange.begin_stream([kept] { kept->reset(); });
