@@ -269,7 +269,8 @@ void Announcer::enter(Work& work, Stage stage, BootTime now) {
     if (stage == Stage::awarded) work.rank.place = Rank::place_of(work.record.spec.priority);
     if (!is_unsold) work.confirm_at.reset();
     has_queue_news_ = true;
-    if (is_unsold && !work.confirm_at) work.confirm_at = now + shared_.timing.duty;
+    if (is_unsold && !work.confirm_at)
+        work.confirm_at = rounded_down(now + shared_.timing.duty, shared_.timing.duty_step());
     work.stage = stage;
     work.since = now;
     work.repetitions = 0;

@@ -139,9 +139,10 @@ void Announcer::run(Work& work, Moment now, Effects& out) {
 void Announcer::confirm_epoch(Work& work, BootTime now, Effects& out) {
     work.confirm_at.reset();
     if (work.stage == Stage::open || work.stage == Stage::collecting) {
-        work.confirm_at = now + shared_.timing.duty;
+        const Timing& timing = shared_.timing;
+        work.confirm_at = rounded_down(now + timing.duty, timing.duty_step());
         // Workers decline an outdated epoch. Other tasks ask rarely, because thousands may wait.
-        const auto turn = (now - work.acknowledged.value_or(now)) / shared_.timing.duty;
+        const auto turn = (now - work.acknowledged.value_or(now) + timing.duty_step()) / timing.duty;
         if (work.waits.empty() && work.empty_rounds == 0 && turn % 6 != 0) return;
     }
     const Grant grant{work.record.id, work.record.home, work.epoch(), work.attempts};

@@ -154,7 +154,7 @@ void Announcer::wait_for_worker(Work& work, WaitReason reason, BootTime now, Eff
     work.reason = reason;
     // The queue looks again without news too: a count may have been lost on its way.
     if (!look_at_) look_at_ = now + shared_.timing.idle_look;
-    work.act_at = now + 60 * shared_.timing.idle_look;
+    work.act_at = rounded_down(now + 60 * shared_.timing.idle_look, shared_.timing.duty_step());
     arm(work);
 }
 

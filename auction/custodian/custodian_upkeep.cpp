@@ -17,6 +17,7 @@ namespace {
 
 constexpr Duration suspended_in_memory_for = std::chrono::seconds{1};
 constexpr Duration queued_in_memory_for = std::chrono::seconds{2};  // longer than an offer takes
+constexpr Duration queued_step = std::chrono::milliseconds{100};
 
 // A task has two records in the journal: what never changes under its id, and the rest beside it,
 // so that an epoch granted does not write the payload again.
@@ -304,10 +305,11 @@ void Custodian::watch(const Custody& entry, BootTime now) {
     if (!is_adopted && members_.is_gone(entry.highest.granter, entry.highest.boot, now))
         return timers_.set(entry.record.id, now + timing_.adopt_step);
     if (unfinished_.size() > in_memory_max_ && is_only_queued(entry))
-        return timers_.set(entry.record.id, now + queued_in_memory_for);
-    const Duration look = timing_.duty + rng_.between(Duration{0}, timing_.duty / 4);
+        return timers_.set(entry.record.id, rounded_down(now + queued_in_memory_for, queued_step));
+    const Duration step = timing_.duty_step();
+    const BootTime look = rounded_down(now + timing_.duty + step, step);
     const bool early = STARLING_BUGGIFY(duty_looked_at_early);
-    timers_.set(entry.record.id, now + (early ? timing_.duty / 8 : look));
+    timers_.set(entry.record.id, early ? now + timing_.duty / 8 : look);
     if (STARLING_MUTANT(51, false, true)) timers_.clear(entry.record.id);
 }
 

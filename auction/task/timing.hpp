@@ -61,8 +61,16 @@ struct Timing {
 
     [[nodiscard]] Duration renew_every() const { return lease / 3; }
 
+    // The periodic checks of tasks are rounded to this step.
+    [[nodiscard]] Duration duty_step() const { return duty / 4; }
+
     [[nodiscard]] Duration lease_judged() const { return lease + lease / 4; }
 };
+
+// Timers that are rounded to one step fire together, so that they share a turn and their frames.
+[[nodiscard]] inline BootTime rounded_down(BootTime time, Duration step) {
+    return time - time.time_since_epoch() % step;
+}
 
 // Zero: no deadline.  One that has passed is still one: then the smallest time is left.
 [[nodiscard]] inline Duration left_until(std::optional<BootTime> deadline, BootTime now) {
