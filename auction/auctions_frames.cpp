@@ -209,18 +209,35 @@ struct Auctions::Receiver {
         Progress answer;
         Verdict verdict = Verdict::repeated;
         for (const Duty& duty : frame.duties) {
-            if (core.compare_suspended(duty, answer, now.boot_time, out)) {
+            if (handle_duty(duty, frame.queue_version, answer) == Verdict::done)
                 verdict = Verdict::done;
-            } else if (duty.note == DutyNote::asked) {
-                const bool told = core.announcer_.tell_outcome(from, duty.task, out);
-                if (!told) answer.duties.push_back(core.announcer_.duty_of(duty));
-                verdict = Verdict::done;
-            } else if (core.custodian_.on_duty(from, duty, now, out) == Verdict::done) {
-                verdict = Verdict::done;
-            }
         }
         if (!answer.duties.empty()) out.send(from, answer);
-        return verdict;
+        if (frame.queue_version == 0 || frame.queue_note == DutyNote::active) return verdict;
+        if (frame.queue_note == DutyNote::outdated) {
+            core.custodian_.on_queue_outdated(from, frame.queue_version, now.boot_time);
+        } else if (frame.queue_version != core.announcer_.queue_checks().version()) {
+            out.send(from, Progress{{}, frame.queue_version, DutyNote::outdated});
+        }
+        return Verdict::done;
+    }
+
+    Verdict handle_duty(const Duty& duty, std::uint64_t queue_version, Progress& answer) {
+        if (core.compare_suspended(duty, answer, now.boot_time, out)) return Verdict::done;
+        if (duty.note == DutyNote::waiting)
+            return core.custodian_.on_waiting(from, duty, queue_version, now, out);
+        if (duty.note == DutyNote::asked) {
+            if (!core.announcer_.tell_outcome(from, duty.task, out))
+                core.announcer_.answer_duty(duty, answer);
+        } else if (duty.note == DutyNote::coordinated) {
+            if (core.custodian_.differs_from(duty))
+                answer.duties.push_back({duty.task, duty.epoch, DutyNote::displaced});
+        } else if (duty.note == DutyNote::displaced) {
+            core.announcer_.on_displaced(from, duty, out);
+        } else {
+            return core.custodian_.on_duty(from, duty, now, out);
+        }
+        return Verdict::done;
     }
 
     Verdict handle(const Query& frame) {

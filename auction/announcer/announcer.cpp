@@ -96,7 +96,7 @@ std::uint64_t next_offer_ms(std::map<std::string, std::uint64_t>& last, const st
 }  // namespace
 
 Announcer::Announcer(Shared shared, std::uint64_t seed)
-    : shared_(shared), rng_(seed, 2), market_(shared, seed) {}
+    : shared_(shared), rng_(seed, 2), market_(shared, seed), checks_(seed, shared.members.boot()) {}
 
 // ------------------------------------------------------------------------------------ local calls
 
@@ -268,6 +268,7 @@ void Announcer::enter(Work& work, Stage stage, BootTime now) {
     if (!is_unsold && !keeps_place) leave_line(work);
     if (stage == Stage::awarded) work.rank.place = Rank::place_of(work.record.spec.priority);
     if (!is_unsold) work.confirm_at.reset();
+    if (!is_unsold) checks_.revoke(work.is_vouched);
     has_queue_news_ = true;
     if (is_unsold && !work.confirm_at)
         work.confirm_at = rounded_down(now + shared_.timing.duty, shared_.timing.duty_step());
@@ -415,6 +416,7 @@ void Announcer::on_member_alive(const NodeId& node, Boot boot, Moment now, Effec
 void Announcer::on_tick(Moment now, Effects& out) {
     while (const auto task = timers_.take_due(now.boot_time)) act(works_.at(*task), now, out);
     tend_lines(now, out);
+    checks_.flush(out);
     if (look_at_ && now.boot_time >= *look_at_) look_everywhere_ = true;
     if (std::exchange(look_everywhere_, false)) {
         look_at_.reset();

@@ -20,7 +20,7 @@
 //  I10  A task with a step log is awarded only after a majority has stored its greatest head under
 //       the epoch of the award.
 //  I11  A coordinator repeats its grant soon after a run begins, so that the attempt survives its
-//       crash, and periodically while a task is unsold, so that it notices a successor.
+//       crash, and checks its epoch periodically while a task is unsold, to notice a successor.
 //  I12  A replaced run gets its task back only under a new epoch whose grants show that no run has
 //       written to the step log. The newer run is stopped only after the older one has agreed.
 //
@@ -30,6 +30,7 @@
 #include "auction/announcer/backlog.hpp"
 #include "auction/announcer/concluded_tasks.hpp"
 #include "auction/announcer/custodian_requests.hpp"
+#include "auction/announcer/queue_checks.hpp"
 #include "auction/announcer/replies.hpp"
 #include "auction/announcer/work.hpp"
 #include "auction/bidding/demand.hpp"
@@ -140,7 +141,12 @@ public:
                                     Effects& out);
     Verdict on_stop(const Cancel& message, Effects& out);
     // What this runner answers to a custodian's question.
-    [[nodiscard]] Duty duty_of(const Duty& asked) const;
+    void answer_duty(const Duty& asked, Progress& answer);
+    // The custodian does not have the waiting task under the epoch that this node has named.
+    void on_displaced(const NodeId& custodian, const Duty& duty, Effects& out);
+
+    [[nodiscard]] QueueChecks& queue_checks() { return checks_; }
+
     // Tells a custodian how a task ended; false: it did not end here, or not lately.
     [[nodiscard]] bool tell_outcome(const NodeId& custodian, const TaskId& task,
                                     Effects& out) const;
@@ -336,7 +342,8 @@ private:
     std::size_t room_ = limits::tasks_waiting;
     TenantOf tenant_of_;
     WaitingLines lines_;
-    Backlog backlog_{shared_.members, shared_.timing, lines_};
+    QueueChecks checks_;
+    Backlog backlog_{shared_.members, shared_.timing, lines_, checks_};
     std::vector<TaskId> surplus_;   // they go to the backlog in this turn's tick
     std::vector<TaskId> promoted_;  // they get their share of the awards
     BootTime last_offered_{};

@@ -138,16 +138,23 @@ void Announcer::run(Work& work, Moment now, Effects& out) {
 // I11
 void Announcer::confirm_epoch(Work& work, BootTime now, Effects& out) {
     work.confirm_at.reset();
-    if (work.stage == Stage::open || work.stage == Stage::collecting) {
+    if (work.is_unsold()) {
         const Timing& timing = shared_.timing;
         work.confirm_at = rounded_down(now + timing.duty, timing.duty_step());
         // Workers decline an outdated epoch. Other tasks ask rarely, because thousands may wait.
-        const auto turn = (now - work.acknowledged.value_or(now) + timing.duty_step()) / timing.duty;
+        const auto turn =
+            (now - work.acknowledged.value_or(now) + timing.duty_step()) / timing.duty;
         if (work.waits.empty() && work.empty_rounds == 0 && turn % 6 != 0) return;
     }
     const Grant grant{work.record.id, work.record.home, work.epoch(), work.attempts};
     for (const NodeId& node : work.record.custodians) {
-        if (!shared_.members.is_away(node, now)) out.send(node, grant);
+        if (shared_.members.is_away(node, now)) continue;
+        // A grant takes a frame in each direction, and makes the custodian read a dormant task.
+        if (work.is_unsold() && checks_.is_enabled()) {
+            checks_.ask(node, grant.task, grant.epoch, out);
+        } else {
+            out.send(node, grant);
+        }
     }
 }
 
@@ -409,16 +416,29 @@ Verdict Announcer::on_stop(const Cancel& message, Effects& out) {
     return Verdict::done;
 }
 
-Duty Announcer::duty_of(const Duty& asked) const {
-    if (const TaskRows::Row* row = stored().find(asked.task)) {
-        const Epoch epoch = stored().epoch_of(*row);
-        if (epoch >= asked.epoch) return {asked.task, epoch, DutyNote::active};
+void Announcer::answer_duty(const Duty& asked, Progress& answer) {
+    const TaskRows::Row* row = stored().find(asked.task);
+    Work* work = find(asked.task);
+    Duty duty{asked.task, asked.epoch, DutyNote::unknown};
+    if (row != nullptr && stored().epoch_of(*row) >= asked.epoch) {
+        const bool vouches = checks_.is_enabled();
+        if (vouches) backlog_.vouch(asked.task);
+        duty = {asked.task, stored().epoch_of(*row),
+                vouches ? DutyNote::waiting : DutyNote::active};
+    } else if (work != nullptr && work->stage != Stage::joining && work->epoch() >= asked.epoch) {
+        const bool vouches = checks_.is_enabled() && work->is_unsold();
+        if (vouches) checks_.vouch(work->is_vouched);
+        duty = {asked.task, work->epoch(), vouches ? DutyNote::waiting : DutyNote::active};
     }
-    const auto found = works_.find(asked.task);
-    const bool mine = found != works_.end() && found->second.stage != Stage::joining &&
-                      found->second.epoch() >= asked.epoch;
-    return {asked.task, mine ? found->second.epoch() : asked.epoch,
-            mine ? DutyNote::active : DutyNote::unknown};
+    if (duty.note == DutyNote::waiting) answer.queue_version = checks_.version();
+    answer.duties.push_back(duty);
+}
+
+void Announcer::on_displaced(const NodeId& custodian, const Duty& duty, Effects& out) {
+    if (stored().contains(duty.task)) Backlog::ask_state(custodian, duty.task, out);
+    const Work* work = find(duty.task);
+    if (work == nullptr || !work->is_unsold() || work->epoch() != duty.epoch) return;
+    out.send(custodian, Grant{duty.task, work->record.home, work->epoch(), work->attempts});
 }
 
 bool Announcer::tell_outcome(const NodeId& custodian, const TaskId& task, Effects& out) const {

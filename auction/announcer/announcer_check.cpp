@@ -61,6 +61,7 @@ void check_places(const Works& works, const WaitingLines& lines, const Backlog& 
 
 void Announcer::check(Invariants& invariants) const {
     CountsBySkill rounds;
+    std::size_t vouched = backlog_.count_vouched();
     for (const auto& [task, work] : works_) {
         work.check(invariants);
         const Epoch& epoch = work.epoch();
@@ -72,7 +73,10 @@ void Announcer::check(Invariants& invariants) const {
         invariants.require(work.permit == Permit::none || gated_.contains(work.record.spec.skill),
                            "Announcer: only tasks of gated skills have or await permits");
         if (work.round) ++rounds[work.record.spec.skill];
+        if (work.is_vouched && work.is_unsold()) ++vouched;
     }
+    invariants.require(vouched == checks_.vouched_count(),
+                       "Announcer: a vouched task waits until the queue's version changes");
     invariants.require(timers_.size() <= works_.size(), "Announcer: every timer has a task");
     invariants.require(are_equal_counts(collecting_, rounds),
                        "Announcer: the counts of rounds equal the open rounds");

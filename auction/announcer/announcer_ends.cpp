@@ -91,6 +91,7 @@ void Announcer::erase(const TaskId& task) {
     Work& work = works_.at(task);
     leave_queue(work);
     leave_line(work);
+    checks_.revoke(work.is_vouched);
     has_queue_news_ = true;
     if (work.round) --collecting_[work.record.spec.skill];
     if (gated_.contains(work.record.spec.skill)) gate_news_.push_back(task);

@@ -116,7 +116,7 @@ std::vector<CallId> Backlog::drop(const TaskId& task) {
 
 void Backlog::erase(const TaskId& task) {
     deadlines_.clear(task);
-    stubs_.erase(task);
+    checks_.revoke(stubs_.extract(task).mapped().is_vouched);
     rows_.erase(task);
     if (stubs_.empty()) homeless_.clear();
 }
@@ -146,15 +146,25 @@ void Backlog::on_time_jump(const TimeJump& jump) {
     }
 }
 
+void Backlog::ask_state(const NodeId& custodian, const TaskId& task, Effects& out) {
+    out.send(custodian,
+             Query{.request = first_request, .task = task, .after = {}, .watches = true});
+}
+
 // I3
 void Backlog::check_awaited(BootTime now, Effects& out) {
     if (now < check_at_) return;
     auto each = waits_.upper_bound(checked_);
     for (std::size_t left = backlog_page / 4; each != waits_.end() && left > 0; ++each, --left) {
         checked_ = each->first;
-        const Query query{.request = first_request, .task = checked_, .after = {}, .watches = true};
+        const Epoch epoch = rows_.epoch_of(*rows_.find(checked_));
         for (const NodeId& node : custodians_of(checked_)) {
-            if (members_.is_alive(node)) out.send(node, query);
+            if (!members_.is_alive(node)) continue;
+            if (checks_.is_enabled()) {
+                checks_.ask(node, checked_, epoch, out);
+            } else {
+                ask_state(node, checked_, out);
+            }
         }
     }
     if (each != waits_.end()) return;
@@ -209,6 +219,11 @@ WaitingLines::Counts Backlog::coming_by_line() const {
         if (stub.is_coming) ++coming[stub.line->first];
     }
     return coming;
+}
+
+std::size_t Backlog::count_vouched() const {
+    const auto is_vouched = [](const auto& each) { return each.second.is_vouched; };
+    return static_cast<std::size_t>(std::ranges::count_if(stubs_, is_vouched));
 }
 
 void Backlog::check(Invariants& invariants) const {

@@ -14,6 +14,7 @@
 // Not thread safe.
 #pragma once
 
+#include "auction/announcer/queue_checks.hpp"
 #include "auction/announcer/waiting_lines.hpp"
 #include "auction/announcer/work.hpp"
 #include "auction/messages/messages.hpp"
@@ -43,6 +44,7 @@ public:
         bool awarded_before = false;
         bool is_coming = false;  // it counts in the window of its line
         bool is_read = false;
+        bool is_vouched = false;  // see QueueChecks
     };
 
     struct Loaded {
@@ -54,8 +56,8 @@ public:
     };
 
     // All arguments outlive it.
-    Backlog(const Members& members, const Timing& timing, WaitingLines& lines)
-        : members_(members), timing_(timing), lines_(lines) {}
+    Backlog(const Members& members, const Timing& timing, WaitingLines& lines, QueueChecks& checks)
+        : members_(members), timing_(timing), lines_(lines), checks_(checks) {}
 
     // The task keeps the calls that wait for it.
     void store(const Work& work, const TaskView& view, WaitingLines::Line line);
@@ -72,6 +74,13 @@ public:
     void hand_over(const TaskId& task);
     // Returns the calls that wait for it.
     [[nodiscard]] std::vector<CallId> drop(const TaskId& task);
+
+    // REQUIRES: rows().contains(task).
+    void vouch(const TaskId& task) { checks_.vouch(stubs_.at(task).is_vouched); }
+
+    [[nodiscard]] std::size_t count_vouched() const;
+    // I3. The response shows whether the task has ended or has another coordinator.
+    static void ask_state(const NodeId& custodian, const TaskId& task, Effects& out);
 
     bool wait(const TaskId& task, CallId call);
     void forget(CallId call);
@@ -123,6 +132,7 @@ private:
     const Members& members_;
     const Timing& timing_;
     WaitingLines& lines_;
+    QueueChecks& checks_;
     TaskRows rows_;
     std::map<TaskId, Stub> stubs_;
     std::map<TaskId, std::vector<CallId>> waits_;

@@ -120,6 +120,7 @@ struct Work {
     Rank rank;
     std::optional<WaitingLines::Line> line;  // in whose window it counts
     bool is_coming = false;                  // from the backlog, and not yet present in `line`
+    bool is_vouched = false;                 // see QueueChecks
 
     std::optional<Epoch> previous;              // the runner it was taken from
     std::uint32_t life_max = Epoch::last_life;  // that its offers may give to a dead letter
@@ -130,6 +131,10 @@ struct Work {
         watchers;  // nodes whose programs wait; their queries
 
     [[nodiscard]] const Epoch& epoch() const { return proposer.epoch(); }
+
+    [[nodiscard]] bool is_unsold() const {
+        return stage == Stage::open || stage == Stage::collecting;
+    }
 
     [[nodiscard]] Takers takers() const {
         return {head == nullptr ? Binding() : head->binding(), is_accepted ? record.id : TaskId()};

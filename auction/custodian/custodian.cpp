@@ -470,6 +470,7 @@ Verdict Custodian::on_withdraw(const NodeId& from, const Cancel& message, Effect
     if (!own || !is_unused(entry)) return Verdict::stale;
     STARLING_PROBE(record_withdrawn);
     entry.withdrawn = true;
+    if (entry.is_vouched) timers_.bring_forward(message.task, BootTime{});  // I5
     if (!entry.shared) erase(message.task, out);
     return Verdict::done;
 }

@@ -10,7 +10,8 @@
 //   I2  Every grant shows the outcome held: the runner stores that again, not another one.
 //   I3  Under one epoch at most one outcome is held; a final outcome never changes.
 //   I4  What is answered is persisted in the same turn ("durable before visible").
-//   I5  An unfinished task is either watched (a timer runs) or being adopted.
+//   I5  An unfinished task is either watched or being adopted. It has a timer, unless its runner
+//       has vouched for it under a version of its queue that is watched instead (queue_watch.hpp).
 //   I6  A key is taken on record once: whoever offers it again is shown the record there is.  Of a
 //       record that others were told of something stays: it may be replaced, not forgotten.  Only
 //       a later life of the task takes the place of its dead letter.
@@ -111,6 +112,12 @@ public:
     // From a winner whose runner does not know the task: has it ended?
     Verdict on_renew(const NodeId& from, const Renew& message, Effects& out) const;
     Verdict on_duty(const NodeId& from, const Duty& duty, Moment now, Effects& out);
+    // The runner vouches for the task under this version of its queue.
+    Verdict on_waiting(const NodeId& from, const Duty& duty, std::uint64_t version, Moment now,
+                       Effects& out);
+    void on_queue_outdated(const NodeId& runner, std::uint64_t version, BootTime now);
+    // Whether the task has ended here, or is here under another epoch.
+    [[nodiscard]] bool differs_from(const Duty& duty) const;
     Verdict on_withdraw(const NodeId& from, const Cancel& message, Effects& out);
 
     // Somebody came, went or restarted: which runners are gone has changed.

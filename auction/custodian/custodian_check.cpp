@@ -24,6 +24,7 @@ void check_ballot(const Custody& entry, Invariants& invariants) {
 
 void Custodian::check(Invariants& invariants) const {
     std::size_t unfinished = 0;
+    std::size_t timed = 0;
     std::size_t dead = 0;
     std::size_t retained = 0;
     std::uint64_t result_bytes = 0;
@@ -33,6 +34,7 @@ void Custodian::check(Invariants& invariants) const {
         check_ballot(entry, invariants);
         check_indexes(entry, invariants);
         if (!entry.accepted) ++unfinished;
+        if (!entry.accepted && timers_.has(task)) ++timed;
         if (is_among_dead(entry)) ++dead;
         if (entry.retained) ++retained;
         if (entry.contents && entry.contents->is_result) result_bytes += entry.contents->bytes;
@@ -44,7 +46,7 @@ void Custodian::check(Invariants& invariants) const {
         result_bytes += row.result_bytes;
         log_bytes += row.log_bytes;
     }
-    invariants.require(unfinished_.size() == unfinished && timers_.size() == unfinished,
+    invariants.require(unfinished_.size() == unfinished && timers_.size() == timed,
                        "Custodian: only unfinished tasks in memory are indexed and watched");
     invariants.require(std::ranges::includes(unfinished_, orphans_),
                        "Custodian: only an unfinished task is being adopted");
@@ -57,6 +59,7 @@ void Custodian::check(Invariants& invariants) const {
         are_dead = entry != nullptr && is_among_dead(*entry);
     }
     invariants.require(are_dead, "Custodian: the order of dead letters has exactly those");
+    queues_.check(invariants);
     for (const TaskId& task : rehomed_) {
         const Custody* entry = find(task);
         invariants.require(entry != nullptr && entry->accepted,
@@ -77,7 +80,11 @@ void Custodian::check_indexes(const Custody& entry, Invariants& invariants) cons
     invariants.require(entry.counted_log_bytes == (has_ended_log ? entry.head->bytes : 0),
                        "Custodian: only the log of an ended task counts against the budget");
     if (!entry.accepted) {
-        invariants.require(unfinished_.contains(task) && timers_.has(task),
+        const Epoch& epoch = entry.highest;
+        const bool is_vouched = entry.is_vouched && is_only_queued(entry) &&
+                                !orphans_.contains(task) && queues_.watches(epoch.granter) &&
+                                members_.is_boot(epoch.granter, epoch.boot);
+        invariants.require(unfinished_.contains(task) && (timers_.has(task) || is_vouched),
                            "Custodian: an unfinished task is indexed and watched (I5)");
         invariants.require(!entry.row && !entry.retained && !payloads_.contains(task),
                            "Custodian: retention cannot evict any part of an unfinished task");

@@ -203,6 +203,8 @@ void Custodian::keep_state(Custody& entry, BootTime now, Effects& out) {
         drop_log(entry, out);
         entry.head.reset();  // the cost of a new offer begins at zero
     }
+    if (std::exchange(entry.is_vouched, false) && !entry.accepted)
+        timers_.bring_forward(entry.record.id, now + timing_.duty / 2);  // I5
     reindex(entry, now);
     persist_state(entry, now, out);
 }

@@ -147,6 +147,43 @@ Verdict Custodian::on_dormant_duty(const NodeId& from, const Duty& duty, Effects
     return Verdict::done;
 }
 
+// I5. A subtask in memory keeps its timer, with which it also looks for the end of its parent.
+Verdict Custodian::on_waiting(const NodeId& from, const Duty& duty, std::uint64_t version,
+                              Moment now, Effects& out) {
+    const Verdict verdict = on_duty(from, {duty.task, duty.epoch, DutyNote::active}, now, out);
+    if (verdict != Verdict::done || version == 0) return verdict;
+    const auto is_covered = [&](const Epoch& own) {
+        return own <= duty.epoch && own.granter == from && members_.is_boot(from, own.boot) &&
+               queues_.watch_version(from, version, now.boot_time);
+    };
+    if (const auto row = dormant_.rows().find(duty.task); row != dormant_.rows().end()) {
+        if (is_covered(dormant_.epoch_of(row->second))) row->second.vouched_in = version;
+        return verdict;
+    }
+    Custody& entry = entries_.at(duty.task);
+    const bool stays = unfinished_.size() <= in_memory_max_ && !entry.is_suspended();
+    entry.is_vouched =
+        stays && is_only_queued(entry) && !owner_of(entry.record.spec) && is_covered(entry.highest);
+    if (entry.is_vouched) timers_.clear(duty.task);
+    return verdict;
+}
+
+void Custodian::on_queue_outdated(const NodeId& runner, std::uint64_t version, BootTime now) {
+    if (!queues_.forget_version(runner, version)) return;
+    for (const TaskId& task : unfinished_) {
+        Custody& entry = entries_.at(task);
+        if (entry.highest.granter != runner || !std::exchange(entry.is_vouched, false)) continue;
+        if (!timers_.has(task)) timers_.set(task, now);
+    }
+}
+
+bool Custodian::differs_from(const Duty& duty) const {
+    if (const Custody* entry = find(duty.task))
+        return entry->accepted || entry->highest != duty.epoch;
+    const TaskRows::Row* row = dormant_.find(duty.task);
+    return row == nullptr ? archive_.contains(duty.task) : dormant_.epoch_of(*row) != duty.epoch;
+}
+
 // I12
 void Custodian::make_dormant(const TaskId& task, BootTime now) {
     const Custody& entry = entries_.at(task);
@@ -154,6 +191,7 @@ void Custodian::make_dormant(const TaskId& task, BootTime now) {
         return watch(entry, now);
     }
     comparison_.before_put(now);
+    if (!entry.is_suspended()) queues_.on_row_added();
     TaskRows::Row& row = dormant_.put(*view(task, now), entry.is_suspended(), entry.deadline);
     row.deadline_ms = wall_deadline_ms(entry.record);
     const std::size_t head_bytes = entry.head == nullptr ? 0 : encoded(*entry.head).size();
@@ -207,6 +245,14 @@ void Custodian::watch_queues(BootTime now, Effects& out) {
         dormant_.await(task, std::nullopt, out);
     }
     for (const auto& [runner, question] : questions) out.send(runner, question);
+    while (const auto due = queues_.take_due_version(now)) {
+        const auto& [runner, version] = *due;
+        if (members_.is_alive(runner)) {
+            out.send(runner, Progress{{}, version, DutyNote::asked});
+        } else {
+            on_queue_outdated(runner, version, now);
+        }
+    }
 }
 
 // Its alarms are not known here. They stay until a restart, and find nothing when they are due.

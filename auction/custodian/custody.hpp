@@ -43,7 +43,8 @@ struct Custody {
     HeadPtr indexed{};                    // the head whose waits are in Alarms
     std::uint64_t counted_log_bytes = 0;  // in the budget for the logs of ended tasks
     std::optional<Retention::Ticket> retained{};
-    bool is_roused = false;  // only in a due task: it is to run although no wait has ended
+    bool is_roused = false;   // only in a due task: it is to run although no wait has ended
+    bool is_vouched = false;  // by its coordinator, so it needs no timer; see QueueWatch
 
     [[nodiscard]] bool is_suspended() const {
         return head != nullptr && !head->waits.empty() && head->epoch == highest && !held;

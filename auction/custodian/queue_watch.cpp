@@ -18,6 +18,36 @@ bool QueueWatch::is_orphan(const TaskRows::Row& row, BootTime now) const {
     return !row.is_suspended && members_.is_gone(rows_.epoch_of(row).granter, row.boot, now);
 }
 
+bool QueueWatch::is_vouched(const TaskRows::Row& row) const {
+    const auto watched = versions_.find(rows_.epoch_of(row).granter);
+    return watched != versions_.end() && watched->second == row.vouched_in;
+}
+
+// I3
+bool QueueWatch::watch_version(const NodeId& coordinator, std::uint64_t version, BootTime now) {
+    const auto [watched, is_new] = versions_.try_emplace(coordinator, version);
+    if (is_new) version_timers_.set(coordinator, now + timing_.duty);
+    return watched->second == version;
+}
+
+// The tasks of this version may have been unchecked for a period, so their pass does not pause.
+bool QueueWatch::forget_version(const NodeId& coordinator, std::uint64_t version) {
+    const auto watched = versions_.find(coordinator);
+    if (watched == versions_.end() || watched->second != version) return false;
+    versions_.erase(watched);
+    version_timers_.clear(coordinator);
+    needs_pass_ = is_pass_urgent_ = true;
+    ask_at_ = {};
+    return true;
+}
+
+std::optional<std::pair<NodeId, std::uint64_t>> QueueWatch::take_due_version(BootTime now) {
+    const auto coordinator = version_timers_.take_due(now);
+    if (!coordinator) return std::nullopt;
+    version_timers_.set(*coordinator, now + timing_.duty);
+    return std::pair(*coordinator, versions_.at(*coordinator));
+}
+
 // I1
 void QueueWatch::seek_orphans(BootTime now) {
     std::map<std::string_view, std::vector<std::tuple<int, std::uint64_t, TaskId>>> by_skill;
@@ -36,6 +66,7 @@ void QueueWatch::seek_orphans(BootTime now) {
 }
 
 void QueueWatch::ask_page(BootTime now, std::map<NodeId, Progress>& questions) {
+    if (asked_.is_zero()) needs_pass_ = is_pass_urgent_ = false;
     auto row = rows_.rows().upper_bound(asked_);
     std::size_t asked = 0;
     for (std::size_t left = rows_scanned_per_page;
@@ -43,7 +74,9 @@ void QueueWatch::ask_page(BootTime now, std::map<NodeId, Progress>& questions) {
         asked_ = row->first;
         if (is_orphan(row->second, now)) {
             seeks_orphans_ = seeks_orphans_ || orphans_.empty();
-        } else if (!row->second.is_suspended) {
+            needs_pass_ = true;
+        } else if (!row->second.is_suspended && !is_vouched(row->second)) {
+            needs_pass_ = true;  // the response may be lost
             const Epoch epoch = rows_.epoch_of(row->second);
             questions[epoch.granter].duties.push_back({row->first, epoch, DutyNote::asked});
             ++asked;
@@ -51,12 +84,12 @@ void QueueWatch::ask_page(BootTime now, std::map<NodeId, Progress>& questions) {
     }
     if (row != rows_.rows().end()) return;
     asked_ = {};
-    ask_at_ = now + timing_.duty;
+    if (!is_pass_urgent_) ask_at_ = now + timing_.duty;
 }
 
 std::vector<TaskId> QueueWatch::on_tick(BootTime now, std::size_t room,
                                         std::map<NodeId, Progress>& questions) {
-    const auto due = next_deadline();
+    const auto due = next_page();
     if (!due) orphans_ = std::vector<TaskId>();
     if (!due || now < *due) return {};
     look_at_ = now + queue_look_period;
@@ -70,9 +103,26 @@ std::vector<TaskId> QueueWatch::on_tick(BootTime now, std::size_t room,
     return taken;
 }
 
-std::optional<BootTime> QueueWatch::next_deadline() const {
+std::optional<BootTime> QueueWatch::next_page() const {
     if (rows_.rows().size() == rows_.suspended_count()) return std::nullopt;
-    return seeks_orphans_ || !orphans_.empty() ? look_at_ : std::max(look_at_, ask_at_);
+    if (seeks_orphans_ || !orphans_.empty()) return look_at_;
+    if (!needs_pass_ && asked_.is_zero()) return std::nullopt;  // I2
+    return std::max(look_at_, ask_at_);
+}
+
+std::optional<BootTime> QueueWatch::next_deadline() const {
+    return earlier(next_page(), version_timers_.next());
+}
+
+void QueueWatch::check(Invariants& invariants) const {
+    invariants.require(version_timers_.size() == versions_.size(),
+                       "QueueWatch: every watched version has a timer");
+    if (needs_pass_) return;
+    for (const auto& [task, row] : rows_.rows()) {
+        const bool is_ahead = !asked_.is_zero() && task > asked_;
+        invariants.require(row.is_suspended || is_ahead || is_vouched(row),
+                           "QueueWatch: a dormant task is vouched for or will be asked about (I2)");
+    }
 }
 
 }  // namespace starling::auction

@@ -297,6 +297,22 @@ bool Renew::decode(Reader& in, Renew& message) {
     return in.ok();
 }
 
+void Progress::encode(Writer& out) const {
+    out.list(queue_version == 0 ? 1U : 3U);
+    put_list(out, duties);
+    if (queue_version == 0) return;
+    out.uint(queue_version);
+    put_enum(out, queue_note);
+}
+
+bool Progress::decode(Reader& in, Progress& message) {
+    take_list(in, message.duties, limits::list_entries);
+    if (in.remaining() == 0) return in.ok();
+    message.queue_version = in.uint();
+    read_bounded_fields(in, up_to(message.queue_note, DutyNote::outdated));
+    return in.ok();
+}
+
 void Query::encode(Writer& out) const {
     const unsigned older = wants_head ? 3U : seeks_handlers ? 2U : watches ? 1U : 0U;
     const unsigned flags = wants_spending ? 4U : older;

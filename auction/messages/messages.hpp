@@ -376,6 +376,10 @@ enum class DutyNote : std::uint8_t {
     suspended,  // voter to voter: the task is suspended here under this epoch
     outdated,   // the reply of a voter that knows a later state
     roused,     // to a voter: wake the task if it is suspended under this epoch
+    // From level 16:
+    waiting,      // like `active`, and it waits for a worker until the queue's version changes
+    coordinated,  // runner to custodian: is the task still unfinished under this epoch?
+    displaced,    // custodian to runner: no
 };
 
 struct Duty {
@@ -383,15 +387,20 @@ struct Duty {
     Epoch epoch;
     DutyNote note{};
 
-    STARLING_BOUNDED_FIELDS(task, epoch, up_to(note, DutyNote::roused))
+    STARLING_BOUNDED_FIELDS(task, epoch, up_to(note, DutyNote::displaced))
 };
 
 struct Progress {
     static constexpr Kind kind = Kind::progress;
 
     std::vector<Duty> duties;
+    // From level 16: a version of the runner's queue, or zero. It is `active` beside `waiting`
+    // duties. A custodian repeats it as `asked`, and gets a response only if it is `outdated`.
+    std::uint64_t queue_version = 0;
+    DutyNote queue_note = DutyNote::active;
 
-    STARLING_BOUNDED_FIELDS(up_to(duties, limits::list_entries))
+    void encode(Writer& out) const;
+    static bool decode(Reader& in, Progress& message);
 };
 
 // What does your ledger say: about one task, or page by page.

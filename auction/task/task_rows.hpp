@@ -19,7 +19,7 @@ namespace starling::auction {
 
 class TaskRows {
 public:
-    // About 280 bytes with its names.
+    // About 290 bytes with its names.
     struct Row {
         std::uint64_t offered_ms = 0;
         Boot boot{};
@@ -27,6 +27,7 @@ public:
         BootTime deadline{};            // the default: none
         std::uint64_t deadline_ms = 0;  // see time_jump.hpp
         std::uint64_t blocked_ms = 0;   // see TaskView
+        std::uint64_t vouched_in = 0;   // the version of its coordinator's queue; see QueueWatch
         std::uint32_t round = 0;
         std::uint32_t granter = 0;  // this and the next are numbers of nodes
         std::uint32_t announcer = 0;

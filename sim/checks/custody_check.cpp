@@ -34,7 +34,8 @@ CustodyCheck::CustodyCheck(std::vector<NodeId> ids, Findings& findings)
       fitness_(static_cast<std::uint32_t>(ids_.size())),
       ending_(ids_.size()),
       batches_(ids_.size()),
-      silent_(ids_.size()) {
+      silent_(ids_.size()),
+      vouched_(ids_.size()) {
     for (const char* each :
          {grants_rise, results_go_to_winners, task_ends_are_kept, custodians_look_after}) {
         findings_.expect(each);
@@ -65,6 +66,7 @@ void CustodyCheck::on_started(std::uint32_t host, Boot, Duration now) {
     // What was not durable is lost.
     for (const std::uint64_t task : ending_[host]) kept_[{host, task}].ends_with.reset();
     ending_[host].clear();
+    vouched_[host].clear();
     for (auto& [member, since] : silent_[host]) since = now;  // a new process waits afresh
     for (const Key& key : dues_.within({host, 0}, {host, custody_tasks_last})) {
         dues_.set(key, now, look_within_of_start);
@@ -251,6 +253,7 @@ void CustodyCheck::on_granted(const Told& frame, const auction::GrantAnswer& mes
         violated(grants_rise, frame, key.second,
                  epoch_text(message.epoch) + " granted after " + epoch_text(before));
     }
+    kept.granted = message.highest;
     const bool is_suspended = message.highest <= kept.suspended;
     if (frame.batch > kept.over_since && !is_suspended) dues_.set(key, frame.now, look_within);
 }
@@ -325,6 +328,15 @@ void CustodyCheck::on_progress_said(const Told& frame, const auction::Progress& 
         check_end_is_kept(frame, key);
         look_again(key, frame.now);
     }
+    if (message.queue_note == auction::DutyNote::asked)
+        on_version_asked(frame, message.queue_version);
+}
+
+void CustodyCheck::on_version_asked(const Told& frame, std::uint64_t version) {
+    for (const auto& [task, epoch] : vouched_[frame.host][{frame.peer, version}]) {
+        const Key key{frame.host, task};
+        if (epoch >= kept_[key].granted) look_again(key, frame.now);
+    }
 }
 
 void CustodyCheck::on_progress_heard(const Told& frame, const auction::Progress& message) {
@@ -332,7 +344,12 @@ void CustodyCheck::on_progress_heard(const Told& frame, const auction::Progress&
         const Key key{frame.host, duty.task.prefix()};
         const auto known = kept_.find(key);
         if (known == kept_.end()) continue;
-        if (duty.note == auction::DutyNote::active) look_again(key, frame.now);
+        const bool is_waiting = duty.note == auction::DutyNote::waiting;
+        if (duty.note == auction::DutyNote::active || is_waiting) look_again(key, frame.now);
+        if (is_waiting) {
+            Epoch& vouched = vouched_[frame.host][{frame.peer, message.queue_version}][key.second];
+            vouched = std::max(vouched, duty.epoch);
+        }
         if (duty.note != auction::DutyNote::finished) continue;
         is_over(frame, key);
         Kept& kept = known->second;

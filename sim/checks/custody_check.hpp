@@ -11,7 +11,10 @@
 //                            itself, asks for its runner, or takes the task, within look_within;
 //                            and so after it started again.  A suspended task has no runner, and
 //                            is exempt until the custodian grants a higher epoch.  A task with a
-//                            `keep_worker` may wait that much longer for a member that fell silent
+//                            `keep_worker` may wait that much longer for a member that fell silent.
+//                            A question about a version of a runner's queue counts for each task
+//                            that the runner has vouched for under it, to this process of the
+//                            custodian, until the custodian grants the task a higher epoch
 //
 // What waited for the disk may be older than what was heard meanwhile: batches tell.  A node that
 // was given a task after its end has a task that has not ended, as far as it knows.  Of a host that
@@ -70,6 +73,7 @@ private:
         Epoch forgotten{};          // the highest on a disk that was lost
         Epoch withdrawn{};          // of the last record that was withdrawn
         Epoch asked{};              // the highest that others asked it for
+        Epoch granted{};            // the last one
         std::set<Epoch> origins{};  // awards whose results it may have
         std::optional<Epoch> stored{};
         std::optional<Epoch> accepted{};  // it was sent the outcome of this epoch as final
@@ -97,6 +101,7 @@ private:
     void on_informed(const Told& frame, const auction::Informed& message);
     void on_progress_said(const Told& frame, const auction::Progress& message);
     void on_progress_heard(const Told& frame, const auction::Progress& message);
+    void on_version_asked(const Told& frame, std::uint64_t version);
     void on_store_heard(const Told& frame, const auction::StoreResult& message);
     void on_answer_heard(const Told& frame, const auction::GrantAnswer& message);
     void on_copy_heard(const Told& frame, const auction::TaskCopy& copy);
@@ -125,6 +130,9 @@ private:
     std::map<std::uint64_t, Duration> keep_worker_;  // by task, if it has one
     // By host: the members that it holds dead for their silence, and since when.
     std::vector<std::map<std::uint64_t, Duration>> silent_;
+    // By host, runner and version of its queue: the vouched tasks and their epochs.
+    std::vector<std::map<std::pair<NodeId, std::uint64_t>, std::map<std::uint64_t, Epoch>>>
+        vouched_;
     Dues<Key> dues_;
 };
 

@@ -22,4 +22,5 @@ starling_test(auction PROGRAM auction SOURCES
   busy_digests_test.cpp
   step_log_test.cpp
   swarm_test.cpp
-  voters_test.cpp)
+  voters_test.cpp
+  waiting_test.cpp)

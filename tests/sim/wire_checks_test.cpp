@@ -116,6 +116,25 @@ TEST_CASE("a custodian that does not look after its task is found", "[sim][check
     CHECK(talk.broken() == Names{"custodians_look_after"});
 }
 
+TEST_CASE("a question about a queue's version counts only for the tasks vouched for under it",
+          "[sim][checks]") {
+    const std::string flaw = GENERATE("", "version", "runner", "epoch", "restart", "unvouched");
+    CAPTURE(flaw);
+    Talk<CustodyCheck> talk(ids());
+    talk.batch = 1;
+    talk.says(bob, ann, granted(epoch(1, ann), epoch(1, ann)));
+    const auto note = flaw == "unvouched" ? auction::DutyNote::active : auction::DutyNote::waiting;
+    talk.hears(bob, ann, auction::Progress{{{task, epoch(1, ann), note}}, 77});
+    if (flaw == "epoch") talk.says(bob, eve, granted(epoch(2, eve), epoch(2, eve)));
+    if (flaw == "restart") talk.restarts(bob, 2s);
+    const auction::Progress question{{}, flaw == "version" ? 78U : 77U, auction::DutyNote::asked};
+    for (Duration now = 10s; now < 60s; now += 10s) {
+        talk.says(bob, flaw == "runner" ? eve : ann, question, now);
+        talk.looks(now);
+    }
+    CHECK(talk.broken() == (flaw.empty() ? Names{} : Names{"custodians_look_after"}));
+}
+
 TEST_CASE("a custodian may wait only for a silent member, and only for keep_worker",
           "[sim][checks]") {
     const auto cause = GENERATE(gossip::Cause::silent, gossip::Cause::refused);
