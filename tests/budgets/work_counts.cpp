@@ -1,11 +1,12 @@
 // Counts the work of one kind of operation on three simulated nodes, for scripts/measure/budgets.
 //
-//      work_counts set|event|task|idle_tick      prints the totals of all nodes as JSON
+//      work_counts SCENARIO      prints the totals of all nodes as JSON
 //
 // One operation is in flight at a time. The allocations include those of the simulated network,
 // disks and clients, but not SQLite's.
 #include "base/assert.hpp"
 #include "node/calls/groups.hpp"
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
 #include "sim/world/world.hpp"
@@ -61,6 +62,13 @@ constexpr std::uint64_t warm_up_operations = 20;
 constexpr std::uint64_t counted_operations = 200;
 constexpr Duration serving_at = 5s;  // the mesh has formed by then
 constexpr Duration operating_at = 8s;
+constexpr std::size_t document_messages = 1300;  // about 200 kB
+constexpr std::uint64_t set_elements = 5000;
+constexpr std::uint64_t inserts_in_write = 50;
+// With this room, a coordinator has 100 tasks of the backlog in memory, and a replica 400.
+constexpr std::int64_t task_room = 100'000;
+constexpr std::uint64_t backlog_tasks = 1000;
+constexpr Duration settles_in = 30s;  // the work that follows the preparations
 constexpr std::uint32_t client_host = 0;
 constexpr std::uint32_t server_host = 1;
 
@@ -127,33 +135,72 @@ Plan quiet_plan() {
     Plan plan;
     plan.seed = 1;
     plan.nodes = 3;
-    plan.duration = 60s;
+    plan.duration = 300s;
     return plan;
+}
+
+Value chat_history() {
+    Value::List messages;
+    for (std::size_t number = 0; number < document_messages; ++number) {
+        messages.emplace_back(
+            Value::Map{{"role", "user"}, {"text", std::to_string(number) + std::string(130, 'v')}});
+    }
+    return messages;
 }
 
 class Scenario {
 public:
-    explicit Scenario(std::string_view kind) : is_idle_(kind == "idle_tick") {
+    explicit Scenario(std::string_view kind) {
         world_.engage(script_);
         if (kind == "set") {
-            operation_ = [this] { set(); };
+            operation_ = [this] { set(std::string(100, 'v')); };
+        } else if (kind == "large_set") {
+            operation_ = [this, document = chat_history()] { set(document); };
+            counted_ = counted_operations / 10;
+        } else if (kind == "insert") {
+            fill_set();
+            operation_ = [this] { write({WriteStep::insert("urls", url(set_elements + done_))}); };
         } else if (kind == "event") {
             script_.starts[serving_at] = [this] { consume(); };
             operation_ = [this] { publish(); };
         } else if (kind == "task") {
             script_.starts[serving_at] = [this] { work(); };
             operation_ = [this] { offer(); };
+        } else if (kind == "backlog_offer") {
+            fill_backlog();
+            operation_ = [this] { queue([this] { on_done(); }); };
+        } else if (kind == "backlog_second") {
+            fill_backlog();
+            idle_ = [this] { world_.run_until(world_.now() + 1s); };
+            counted_ = 120;  // the longest period of a waiting task
+        } else if (kind == "idle_tick") {
+            idle_ = [this] { tick(); };
         }
-        STARLING_ASSERT(is_idle_ || operation_ != nullptr);
-        if (!is_idle_) script_.starts[operating_at] = operation_;
-        world_.run_until(operating_at);
+        STARLING_ASSERT(idle_ != nullptr || operation_ != nullptr);
+        if (preparations_.empty()) {
+            prepare();
+        } else {
+            script_.starts[serving_at] = [this] { prepare(); };
+        }
+        while (!start_) {
+            STARLING_ASSERT(world_.now() < world_.plan().duration);
+            world_.run_until(world_.now() + 100ms);
+        }
+        world_.run_until(*start_);
     }
+
+    [[nodiscard]] std::uint64_t counted() const { return counted_; }
 
     void run(std::uint64_t operations) {
         const std::uint64_t wanted = done_ + operations;
         while (done_ < wanted) {
             STARLING_ASSERT(world_.now() < world_.plan().duration);
-            is_idle_ ? tick() : world_.run_until(world_.now() + 100us);
+            if (idle_) {
+                idle_();
+                ++done_;
+            } else {
+                world_.run_until(world_.now() + 100us);
+            }
         }
     }
 
@@ -175,10 +222,58 @@ private:
         operation_();
     }
 
-    void set() {
-        const auto step = WriteStep::set("key/" + std::to_string(done_), std::string(100, 'v'));
-        script_.call<Written>(client_host, node::WriteAsk{{step}},
+    void write(std::vector<WriteStep> steps) {
+        script_.call<Written>(client_host, node::WriteAsk{std::move(steps)},
                               [this](const Written& /*written*/, bool /*last*/) { on_done(); });
+    }
+
+    void set(Value value) {
+        write({WriteStep::set("key/" + std::to_string(done_), std::move(value))});
+    }
+
+    // Makes the preparations one after another, and then schedules the first operation.
+    void prepare() {
+        if (prepared_ < preparations_.size()) return preparations_[prepared_++]();
+        start_ = preparations_.empty() ? operating_at : world_.now() + settles_in;
+        if (operation_) script_.starts[*start_] = operation_;
+    }
+
+    void prepare_write(const std::vector<WriteStep>& steps) {
+        preparations_.emplace_back([this, steps] {
+            script_.call<Written>(client_host, node::WriteAsk{steps},
+                                  [this](const Written& /*written*/, bool /*last*/) { prepare(); });
+        });
+    }
+
+    static std::string url(std::uint64_t number) {
+        return "https://example.org/" + std::to_string(number);
+    }
+
+    // A deadline of any key must not make an insert read its whole set.
+    void fill_set() {
+        for (std::uint64_t count = 0; count < set_elements;) {
+            std::vector<WriteStep> steps;
+            while (steps.size() < inserts_in_write)
+                steps.push_back(WriteStep::insert("urls", url(count++)));
+            prepare_write(steps);
+        }
+        prepare_write({WriteStep::set("session", "open").with_ttl(1h)});
+    }
+
+    // No worker has this skill.
+    void queue(const std::function<void()>& then) {
+        TaskOffer task;
+        task.skill = "later";
+        task.payload = std::string(100, 'v');
+        script_.call<TaskInfo>(client_host, node::TaskOfferAsk{task, false},
+                               [then](const TaskInfo& /*info*/, bool /*last*/) { then(); });
+    }
+
+    void fill_backlog() {
+        const Value::Map policy{{"storage", Value::Map{{"tasks", task_room}}}};
+        prepare_write({node::policy_replacement(policy)});
+        for (std::uint64_t count = 0; count < backlog_tasks; ++count)
+            preparations_.emplace_back([this] { queue([this] { prepare(); }); });
     }
 
     void publish() {
@@ -231,21 +326,24 @@ private:
         core.on_tick(host.moment(world_.now()), node::Backlog::drained, effects_);
         STARLING_ASSERT(done_ < warm_up_operations || effects_.empty());
         effects_.clear();
-        ++done_;
     }
 
-    bool is_idle_;
     Script script_;
     World world_{quiet_plan()};
     Effects effects_;
     std::function<void()> operation_;
+    std::function<void()> idle_;  // instead of an operation of a client
+    std::vector<std::function<void()>> preparations_;
+    std::size_t prepared_ = 0;
+    std::optional<Duration> start_;
+    std::uint64_t counted_ = counted_operations;
     std::uint64_t done_ = 0;
 };
 
 // scripts/measure/budgets has callgrind count the instructions of this function, by its name.
 [[gnu::noinline]] std::uint64_t run_counted_operations(Scenario& scenario) {
     const std::uint64_t before = allocations();
-    scenario.run(counted_operations);
+    scenario.run(scenario.counted());
     return allocations() - before;
 }
 
@@ -266,7 +364,7 @@ void print_counts(std::string_view kind) {
 
 int main(int count, char** words) {
     if (count != 2) {
-        std::cerr << "usage: work_counts set|event|task|idle_tick\n";
+        std::cerr << "usage: work_counts SCENARIO, which is a name in tests/budgets/budgets.json\n";
         return 2;
     }
     starling::sim::work_counts::print_counts(std::span(words, 2).back());
