@@ -274,6 +274,7 @@ Gauges Auctions::gauges() const {
 }
 
 void Auctions::check(Invariants& invariants) const {
+    announcer_.check(invariants);
     custodian_.check(invariants);
     participant_.check(invariants);
 }

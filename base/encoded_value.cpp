@@ -11,6 +11,11 @@
 namespace starling {
 namespace {
 
+// A smaller member costs little to decode.
+constexpr std::size_t unopened_member_bytes_min = 1024;
+// Each level holds a copy of its bytes. A user's value is at most this deep in a request.
+constexpr std::size_t unopened_levels_max = 3;
+
 // The header of an item: a tag, and then a number of so many bytes.
 struct LongHeader {
     Shape shape = Shape::other;
@@ -75,37 +80,37 @@ bool measure_contents(EncodedItem outer, ByteView& bytes, std::size_t level,
     return true;
 }
 
-Value unopened_copy(ByteView bytes, const EncodedExtent& extent) {
+Value unopened_copy(ByteView bytes, const EncodedExtent& extent, std::size_t level) {
     Bytes stored;
     stored.reserve(1 + extent.bytes);
     stored.push_back(lone_value_tag);
     append(stored, bytes.first(extent.bytes));
-    return unopened_value({std::move(stored), extent});
+    return unopened_value({std::move(stored), extent, level});
 }
 
-// REQUIRES: `rest` starts with a canonical value.
+// Builds the next value of canonical bytes, and gets each member of it from `take_member`.
+template <class TakeMember>
 // NOLINTNEXTLINE(misc-no-recursion): a canonical value has a bounded depth
-Value take_value(ByteView& rest, std::size_t levels) {
-    const ByteView whole = rest;
+Value take_value(ByteView& rest, const TakeMember& take_member) {
     const EncodedItem item = take_encoded_item(rest);
     if (!is_container(item)) return scalar_value(item);
-    if (levels == 0) {
-        const EncodedExtent extent = canonical_extent(whole).value_or(EncodedExtent());
-        rest = whole.subspan(extent.bytes);
-        return unopened_copy(whole, extent);
-    }
     if (item.shape == Shape::list) {
         Value::List list;
         list.reserve(item.number);
-        while (list.size() < item.number) list.push_back(take_value(rest, levels - 1));
+        while (list.size() < item.number) list.push_back(take_member(rest));
         return list;
     }
     Value::Map map;
     while (map.size() < item.number) {
         const std::string_view key = text_of(take_encoded_item(rest).contents);
-        map.emplace_hint(map.end(), key, take_value(rest, levels - 1));
+        map.emplace_hint(map.end(), key, take_member(rest));
     }
     return map;
+}
+
+// NOLINTNEXTLINE(misc-no-recursion): a canonical value has a bounded depth
+Value take_tree(ByteView& rest) {
+    return take_value(rest, take_tree);
 }
 
 }  // namespace
@@ -136,26 +141,32 @@ std::optional<EncodedExtent> canonical_extent(ByteView bytes) {
     return fits ? std::optional(extent) : std::nullopt;
 }
 
-std::optional<Value> unopened_from(ByteView stored) {
+std::optional<Value> canonical_value_from(ByteView stored) {
     const bool is_alone = !stored.empty() && stored.front() == lone_value_tag;
     const auto extent =
         is_alone || has_trailer(stored) ? canonical_extent(stored.subspan(1)) : std::nullopt;
-    if (!extent) return value_from(stored);
+    if (!extent) return std::nullopt;
     ByteView bytes = stored.subspan(1, extent->bytes);
     const ByteView rest = stored.subspan(1 + extent->bytes);
     const auto trailer = is_alone ? EncodedExtent() : canonical_extent(rest);
     const bool is_whole = trailer && trailer->bytes == rest.size() &&
                           extent->items + trailer->items < limits::codec_items &&
                           stored.size() <= limits::codec_bytes;
-    if (!is_whole) return value_from(stored);
-    return extent->levels == 0 ? take_value(bytes, 0) : unopened_copy(bytes, *extent);
+    if (!is_whole) return std::nullopt;
+    return extent->levels == 0 ? take_tree(bytes) : unopened_copy(bytes, *extent, 0);
 }
 
-Value opened_value(const Value& value, std::size_t levels) {
-    const ValueEncoding* encoding = encoding_of(value);
-    if (encoding == nullptr) return value;
-    ByteView rest = encoding->bytes();
-    return take_value(rest, levels);
+Value tree_of(const ValueEncoding& encoding) {
+    ByteView bytes = encoding.bytes();
+    if (bytes.size() < unopened_member_bytes_min || encoding.level == unopened_levels_max)
+        return take_tree(bytes);
+    return take_value(bytes, [&](ByteView& rest) {
+        const ByteView member = rest;
+        const EncodedExtent extent = canonical_extent(member).value_or(EncodedExtent());
+        if (extent.levels == 0 || extent.bytes < unopened_member_bytes_min) return take_tree(rest);
+        rest = member.subspan(extent.bytes);
+        return unopened_copy(member, extent, encoding.level + 1);
+    });
 }
 
 }  // namespace starling

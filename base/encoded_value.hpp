@@ -1,30 +1,26 @@
 // A list or map that travels as a Value, but stays in its canonical bytes (base/value_codec.hpp).
 // Code that only passes a user's value on uses it, because a tree takes an allocation per field.
 //
-//   JSON ──unopened_from_json──> unopened Value ──encode_value──> stored bytes
-//   JSON <─────Value::json────── unopened Value <──unopened────── stored bytes
+//   JSON ──Value::from_json──> unopened Value ──value_bytes──> stored bytes
+//   JSON <────Value::json───── unopened Value <──value_from─── stored bytes
 //
-// An unopened value can be copied, compared, encoded, printed, checked against the limits, asked
-// for its type, and put into a list or a map. Its items are not accessible: as<List>() and
-// as<Map>() show an empty container, and operator[] asserts. Open it first.
+// An unopened value behaves like any other. Copying, encoding, printing and checking it against the
+// limits need no tree. as<List>(), as<Map>(), operator[] and comparisons build the tree once.
 //
 // Invariants:
 //   I1  An unopened value has exactly the bytes and the JSON of the opened one. Bytes that are not
 //       canonical, and unusual JSON, give an ordinary Value instead.
-//   I2  No unopened value reaches the code of a user. Only the functions below make one.
 //
 // Pure functions, thread safe.
 #pragma once
 
 #include "base/bytes.hpp"
 #include "base/codec.hpp"
-#include <starling/error.hpp>
 #include <starling/value.hpp>
 
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <string_view>
 
 namespace starling {
 
@@ -39,8 +35,9 @@ struct EncodedExtent {
 };
 
 struct ValueEncoding {
-    Bytes stored;          // as value_bytes() gives them
-    EncodedExtent extent;  // of bytes()
+    Bytes stored;           // as value_bytes() gives them
+    EncodedExtent extent;   // of bytes()
+    std::size_t level = 0;  // how many unopened values it was a member of
 
     [[nodiscard]] ByteView bytes() const { return ByteView(stored).subspan(1); }
 };
@@ -52,17 +49,15 @@ struct ValueEncoding {
 // REQUIRES: a list or a map, and the extent that canonical_extent() gives for it.
 [[nodiscard]] Value unopened_value(ValueEncoding encoding);
 
-// The same as value_from(), but a list or a map stays unopened.
-[[nodiscard]] std::optional<Value> unopened_from(ByteView stored);
-
-// The same as Value::from_json(), but a list or a map stays unopened. It is in runtime/json.
-[[nodiscard]] Result<Value> unopened_from_json(std::string_view text);
+// The same as value_from(), but it returns nothing for bytes that are not canonical.
+[[nodiscard]] std::optional<Value> canonical_value_from(ByteView stored);
 
 // Null for an ordinary value.
 [[nodiscard]] const ValueEncoding* encoding_of(const Value& value);
 
-// Decodes so many levels of an unopened value, and returns any other value as it is.
-[[nodiscard]] Value opened_value(const Value& value, std::size_t levels = limits::codec_depth);
+// Builds the tree. Large members stay unopened, so that reading the other fields of a request or an
+// event does not decode the document in it.
+[[nodiscard]] Value tree_of(const ValueEncoding& encoding);
 
 // One item of an encoded value. The items of a list or a map follow it.
 struct EncodedItem {

@@ -2,53 +2,54 @@
 #include "base/encoded_value.hpp"
 #include <starling/value.hpp>
 
+#include <atomic>
+#include <memory>
 #include <stdexcept>
 #include <string>
 
 namespace starling {
-namespace detail {
 
-// The shared contents of an unopened value: an empty list or map, followed by the encoding. hold()
-// shares no empty container, so these contents can be told from all others.
-struct Unopened : Value::Alternatives {
+struct detail::Unopened : Value::Alternatives {
     ValueEncoding encoding;
+    // Threads may share a const value. Each may build a tree, and the first one is kept.
+    mutable std::atomic<const Value*> tree{nullptr};
+    mutable std::unique_ptr<const Value> tree_owner;
+
+    static const Unopened* in(const Value& value) {
+        const Value::Alternatives* shared = value.shared_.get();
+        if (shared == nullptr || !std::holds_alternative<std::monostate>(*shared)) return nullptr;
+        // NOLINTNEXTLINE(cppcoreguidelines-pro-type-static-cast-downcast): see Value::shared_
+        return static_cast<const Unopened*>(shared);
+    }
+
+    static Value holding(ValueEncoding encoding) {
+        auto contents = std::make_shared<Unopened>();
+        contents->encoding = std::move(encoding);
+        Value value;
+        value.shared_ = std::move(contents);
+        return value;
+    }
 };
-
-struct SharedUnopened {
-    std::shared_ptr<const Unopened> contents;
-};
-
-// This declaration only admits the type to the constructor template of Value.
-Value typed_to_value(IncludeTypedHpp tag, const SharedUnopened& shared);
-
-}  // namespace detail
-
-// These two specializations keep unopened values out of the public header.
-template <>
-Value::Value(const detail::SharedUnopened& typed) : shared_(typed.contents) {}
-
-template <>
-const ValueEncoding* Value::as<ValueEncoding>() const {
-    const auto* list = std::get_if<List>(shared_.get());
-    const auto* map = std::get_if<Map>(shared_.get());
-    const bool is_unopened = (list != nullptr && list->empty()) || (map != nullptr && map->empty());
-    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-static-cast-downcast): see Unopened
-    return is_unopened ? &static_cast<const detail::Unopened&>(*shared_).encoding : nullptr;
-}
 
 const ValueEncoding* encoding_of(const Value& value) {
-    return value.as<ValueEncoding>();
+    const auto* unopened = detail::Unopened::in(value);
+    return unopened == nullptr ? nullptr : &unopened->encoding;
 }
 
 Value unopened_value(ValueEncoding encoding) {
-    ByteView bytes = encoding.bytes();
-    const Shape shape = take_encoded_item(bytes).shape;
-    STARLING_ASSERT(shape == Shape::list || shape == Shape::map);
-    auto contents = std::make_shared<detail::Unopened>();
-    if (shape == Shape::list) contents->emplace<Value::List>();
-    if (shape == Shape::map) contents->emplace<Value::Map>();
-    contents->encoding = std::move(encoding);
-    return detail::SharedUnopened{std::move(contents)};
+    STARLING_ASSERT(encoding.extent.levels > 0);
+    return detail::Unopened::holding(std::move(encoding));
+}
+
+const Value::Alternatives& Value::opened() const {
+    const auto* unopened = detail::Unopened::in(*this);
+    STARLING_ASSERT(unopened != nullptr);
+    const Value* tree = unopened->tree.load();
+    if (tree != nullptr) return tree->alternatives();
+    auto built = std::make_unique<const Value>(tree_of(unopened->encoding));
+    if (!unopened->tree.compare_exchange_strong(tree, built.get())) return tree->alternatives();
+    unopened->tree_owner = std::move(built);
+    return unopened->tree_owner->alternatives();
 }
 
 namespace {
@@ -97,13 +98,10 @@ Value& Value::operator=(const Value& other) {
 }
 
 bool operator==(const Value& left, const Value& right) {
-    if (encoding_of(left) != nullptr || encoding_of(right) != nullptr)
-        return opened_value(left).alternatives() == opened_value(right).alternatives();
     return left.alternatives() == right.alternatives();
 }
 
 const Value& Value::operator[](std::string_view key) const {
-    STARLING_ASSERT(encoding_of(*this) == nullptr);
     const auto* map = as<Map>();
     if (map == nullptr) return nothing;
     const auto found = map->find(key);
@@ -111,7 +109,6 @@ const Value& Value::operator[](std::string_view key) const {
 }
 
 const Value& Value::operator[](std::size_t place) const {
-    STARLING_ASSERT(encoding_of(*this) == nullptr);
     const auto* list = as<List>();
     return list == nullptr || place >= list->size() ? nothing : (*list)[place];
 }

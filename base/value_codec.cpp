@@ -161,6 +161,11 @@ Bytes value_bytes(const Value& value) {
 
 std::optional<Value> value_from(ByteView bytes) {
     if (text_of(bytes) == "\x91\xc0") return Value();  // most fields are null
+    auto value = canonical_value_from(bytes);
+    return value ? std::move(value) : tree_from(bytes);
+}
+
+std::optional<Value> tree_from(ByteView bytes) {
     Decoder decoder;
     Reader in = decoder.parse(bytes);
     Value value = decode_value(in);

@@ -19,7 +19,10 @@ void encode_value(Writer& out, const Value& value);
 
 // A value on its own: a one-element list.
 [[nodiscard]] Bytes value_bytes(const Value& value);
+// A list or map in canonical bytes stays unopened (base/encoded_value.hpp).
 [[nodiscard]] std::optional<Value> value_from(ByteView bytes);
+// The general decoder, which takes all other bytes.
+[[nodiscard]] std::optional<Value> tree_from(ByteView bytes);
 
 // Whether one more element stands behind the value.  value_from() passes over it.
 [[nodiscard]] inline bool has_trailer(ByteView bytes) {

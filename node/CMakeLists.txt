@@ -45,7 +45,6 @@ target_sources(starling_node PRIVATE
   core/core_routes.cpp
   core/core_tick.cpp
   core/decision_requests.cpp
-  core/folded_values.cpp
   core/frames.cpp
   core/large_requests.cpp
   core/member_requests.cpp

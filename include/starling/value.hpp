@@ -52,6 +52,9 @@ concept Pointing =
 // The argument by which Value finds the conversions of typed.hpp.
 struct IncludeTypedHpp {};
 
+// A list or map that the library decodes when its items are first read.
+struct Unopened;
+
 }  // namespace detail
 
 class Value {
@@ -115,17 +118,22 @@ public:
     STARLING_EXPORT ~Value();
 
     [[nodiscard]] const Alternatives& alternatives() const {
-        return shared_ ? *shared_ : alternatives_;
+        if (!shared_) return alternatives_;
+        return std::holds_alternative<std::monostate>(*shared_) ? opened() : *shared_;
     }
 
     [[nodiscard]] bool is_null() const {
-        return std::holds_alternative<std::monostate>(alternatives());
+        return !shared_ && std::holds_alternative<std::monostate>(alternatives_);
     }
 
     // The value as a T; null when it is of another type.
     template <class T>
     [[nodiscard]] const T* as() const {
-        return std::get_if<T>(&alternatives());
+        if constexpr (std::same_as<T, List> || std::same_as<T, Map>) {
+            return std::get_if<T>(&alternatives());
+        } else {
+            return std::get_if<T>(shared_ ? shared_.get() : &alternatives_);
+        }
     }
 
     // Converts the value to any type of typed.hpp. Error value_mismatch: its message has the path
@@ -151,13 +159,18 @@ public:
     friend STARLING_EXPORT bool operator==(const Value& left, const Value& right);
 
 private:
+    friend struct detail::Unopened;
+
+    [[nodiscard]] STARLING_EXPORT const Alternatives& opened() const;
+
     [[noreturn]] STARLING_EXPORT static void refuse(std::uint64_t number);
 
     template <class T>
     void hold(T& contents);
 
     Alternatives alternatives_;
-    std::shared_ptr<const Alternatives> shared_;  // if set, it replaces alternatives_
+    // If set, it replaces alternatives_. If it holds null, it is a detail::Unopened.
+    std::shared_ptr<const Alternatives> shared_;
 };
 
 }  // namespace starling

@@ -44,12 +44,6 @@ std::optional<Error> LargeRequest::fault_in_markers(ByteView request) const {
                  "encode or compress data that was copied from a journal", Changed::no};
 }
 
-Result<Bytes> LargeRequest::encode(const Value& value) {
-    auto bytes = detail::packed(value, limits::large_value_bytes);
-    if (bytes) folded_.unfold(*bytes);
-    return bytes;
-}
-
 Result<Value> LargeRequest::store(Governed what, const std::string& name, Bytes bytes) {
     const Policy& policy = parts_.rules.policy();
     const bool has_vector = what == Governed::records && policy.vector_of(name) != nullptr;
@@ -78,7 +72,7 @@ std::optional<Error> LargeRequest::cut_value_of_key(const std::string& key, Valu
     if (policy.conflict_rule(key).reads_values()) {
         return fault_in_small_value(key, value, "in a key whose conflict rule reads its values");
     }
-    auto bytes = encode(value);
+    auto bytes = detail::packed(value, limits::large_value_bytes);
     if (!bytes) return bytes.error();
     if (detail::is_within(value, *bytes, limits::value_bytes)) return std::nullopt;
     auto reference = store(Governed::records, key, std::move(*bytes));
@@ -89,7 +83,7 @@ std::optional<Error> LargeRequest::cut_value_of_key(const std::string& key, Valu
 
 Result<std::optional<Value>> LargeRequest::cut_data(const std::string& type, const Value& data,
                                                     const Value& rest) {
-    auto bytes = encode(data);
+    auto bytes = detail::packed(data, limits::large_value_bytes);
     if (!bytes) return tl::unexpected(bytes.error());
     // `rest` has one byte in the place of the data, and `bytes` begins with a list's header.
     if (value_bytes(rest).size() + bytes->size() - 2 <= limits::value_bytes) {
@@ -162,12 +156,11 @@ std::optional<Error> LargeRequest::cut(ImportAsk& ask) {
 
 std::optional<Error> LargeRequest::cut_payload(const std::string& skill, Value& payload,
                                                std::size_t inline_max) {
-    auto bytes = encode(payload);
+    auto bytes = detail::packed(payload, limits::large_value_bytes);
     if (!bytes) return bytes.error();
     if (detail::is_within(payload, *bytes, inline_max)) return std::nullopt;
     const SkillLimits* skill_limits = parts_.rules.policy().limits_of(skill);
     if (skill_limits != nullptr && skill_limits->per) {
-        payload = detail::unpacked(*bytes);
         return fault_in_small_value(skill, payload, "for a skill whose limits have \"per\"");
     }
     auto reference = store(Governed::tasks, skill, std::move(*bytes));

@@ -15,7 +15,6 @@
 #include "node/calls/steps.hpp"
 #include "node/calls/transfer.hpp"
 #include "node/calls/work.hpp"
-#include "node/core/folded_values.hpp"
 #include "node/core/parts.hpp"
 
 #include <chrono>
@@ -31,28 +30,13 @@ class LargeRequest {
 public:
     LargeRequest(NodeCore::Parts& parts, const Turn& turn) : parts_(parts), turn_(turn) {}
 
-    // The request, whose large values may be stand-ins until take(). Nothing: it is malformed.
-    template <class Ask>
-    [[nodiscard]] std::optional<Ask> decode(ByteView bytes) {
-        if constexpr (Ask::call.values == Values::large) bytes = folded_.fold(bytes);
-        return request_from<Ask>(parts_.decoder, bytes);
-    }
-
     // `bytes` is the encoded request.
     template <class Ask>
     [[nodiscard]] std::optional<Error> take(Ask& ask, ByteView bytes) {
         if constexpr (Ask::call.values == Values::large) {
             // The node adds attributes to a message, so a shorter call may need a blob too.
             if (bytes.size() > limits::value_bytes / 2) {
-                auto fault = cut(ask);
-                // A large value is in a place that takes none, or the size in the error omits it.
-                if (folded_.has_left() && (!fault || fault->name == "value_too_long")) {
-                    folded_ = {};
-                    blobs_.clear();
-                    ask = request_from<Ask>(parts_.decoder, bytes).value();
-                    fault = cut(ask);
-                }
-                if (fault) return fault;
+                if (auto fault = cut(ask)) return fault;
                 if (!blobs_.empty()) return fault_in_markers(request_bytes(ask));
             }
         }
@@ -86,13 +70,11 @@ private:
     // The reference for the data of an event, or nothing if the event fits without one.
     Result<std::optional<Value>> cut_data(const std::string& type, const Value& data,
                                           const Value& rest);
-    [[nodiscard]] Result<Bytes> encode(const Value& value);
     Result<Value> store(Governed what, const std::string& name, Bytes bytes);
     [[nodiscard]] std::optional<Error> fault_in_markers(ByteView request) const;
 
     NodeCore::Parts& parts_;
     const Turn& turn_;
-    FoldedValues folded_;
     std::vector<BlobRef> blobs_;
 };
 

@@ -149,7 +149,7 @@ bool identify_in_step(const Serving& request, Ask& ask, ByteView bytes) {
 template <class Ask>
 void decode_and_serve(const Serving& request, ByteView bytes, Admission admission) {
     LargeRequest large(request.parts, request.turn);
-    auto ask = large.decode<Ask>(bytes);
+    auto ask = request_from<Ask>(request.parts.decoder, bytes);
     if (!ask) return refuse_as_malformed(request);
     if constexpr (requires { adopt_agent(request, ask->options); })
         adopt_agent(request, ask->options);

@@ -2,7 +2,6 @@
 
 #include "base/base64.hpp"
 #include "base/bytes.hpp"
-#include "base/encoded_value.hpp"
 
 #include <bit>
 #include <cstring>
@@ -27,8 +26,7 @@ std::optional<Value> map_of_pairs(const Value& inner) {
     if (pairs == nullptr) return std::nullopt;
     Value::Map map;
     for (const Value& each : *pairs) {
-        const Value both = opened_value(each);
-        const auto* pair = both.as<Value::List>();
+        const auto* pair = each.as<Value::List>();
         if (pair == nullptr || pair->size() != 2) return std::nullopt;
         const auto* key = pair->front().as<std::string>();
         if (key == nullptr || !map.emplace(*key, pair->back()).second) return std::nullopt;
@@ -57,7 +55,7 @@ std::size_t length_before_escape(std::string_view text) {
 std::optional<Value> meant_by(const Value::Map& map) {
     if (map.size() != 1) return std::nullopt;
     const auto& [key, inner] = *map.begin();
-    if (key == json_map_form) return map_of_pairs(opened_value(inner));
+    if (key == json_map_form) return map_of_pairs(inner);
     const auto* text = inner.as<std::string>();
     if (text == nullptr) return std::nullopt;
     if (key == json_double_form) return double_named(*text);

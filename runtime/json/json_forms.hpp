@@ -34,6 +34,9 @@ inline constexpr std::string_view json_map_form = "$map";
            key == json_map_form;
 }
 
+// The general reader, which builds a tree and makes all errors of Value::from_json().
+[[nodiscard]] Result<Value> tree_from_json(std::string_view text);
+
 // The value that a map stands for; nothing: itself.
 [[nodiscard]] std::optional<Value> meant_by(const Value::Map& map);
 

@@ -1,6 +1,6 @@
-// unopened_from_json(): JSON text as the canonical bytes of its value, without a tree in between.
+// Value::from_json(): JSON text as the canonical bytes of its value, without a tree in between.
 //
-// It reads only ordinary JSON. Value::from_json() gets each unusual number and each form, and the
+// It reads only ordinary JSON. tree_from_json() gets each unusual number and each form, and the
 // whole text after any fault, so that one reader decides what is refused, and with which error.
 #include "base/characters.hpp"
 #include "base/encoded_value.hpp"
@@ -88,7 +88,7 @@ private:
     }
 
     bool pack_through_tree(std::string_view text) {
-        const auto value = Value::from_json(text);
+        const auto value = tree_from_json(text);
         if (value) encode_value(out_, *value);
         return value.has_value();
     }
@@ -260,9 +260,9 @@ std::optional<ValueEncoding> packed_json(std::string_view text) {
 
 namespace starling {
 
-Result<Value> unopened_from_json(std::string_view text) {
+Result<Value> Value::from_json(std::string_view text) {
     auto encoding = io::packed_json(text);
-    if (!encoding) return Value::from_json(text);
+    if (!encoding) return io::tree_from_json(text);
     return unopened_value(std::move(*encoding));
 }
 

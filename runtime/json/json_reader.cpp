@@ -263,12 +263,8 @@ private:
 
 }  // namespace
 
-}  // namespace starling::io
-
-namespace starling {
-
-Result<Value> Value::from_json(std::string_view text) {
-    return io::Builder(text).build();
+Result<Value> tree_from_json(std::string_view text) {
+    return Builder(text).build();
 }
 
-}  // namespace starling
+}  // namespace starling::io

@@ -117,9 +117,9 @@ public:
 
     void write(const Value& value) {
         const ValueEncoding* encoding = encoding_of(value);
-        if (encoding == nullptr) return std::visit(*this, value.alternatives());
-        if (indent_ < 0 && EncodedPrinter(text_, encoding->bytes()).print()) return;
-        write(opened_value(value));
+        const bool is_direct = encoding != nullptr && indent_ < 0;
+        if (is_direct && EncodedPrinter(text_, encoding->bytes()).print()) return;
+        std::visit(*this, value.alternatives());
     }
 
     void write_text(std::string_view value) {

@@ -1,14 +1,6 @@
 #include "server/common/json.hpp"
 
-#include "base/encoded_value.hpp"
-
 namespace starling::cli {
-
-Result<Value> json_members(std::string_view text) {
-    auto value = unopened_from_json(text);
-    if (value && encoding_of(*value) != nullptr) return opened_value(*value, 1);
-    return value;
-}
 
 std::string text_at(const Value& map, std::string_view key) {
     const auto* text = at(map, key).as<std::string>();

@@ -26,9 +26,6 @@ namespace starling::cli {
     return Value::from_json(text);
 }
 
-// The same for the body of a request, whose members stay unopened (base/encoded_value.hpp).
-[[nodiscard]] Result<Value> json_members(std::string_view text);
-
 // A member of a map, or null.
 [[nodiscard]] inline const Value& at(const Value& map, std::string_view key) {
     return map[key];

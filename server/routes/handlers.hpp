@@ -3,7 +3,6 @@
 // Not thread safe, as routes.hpp.
 #pragma once
 
-#include "base/encoded_value.hpp"
 #include "server/common/catalogue.hpp"
 #include "server/common/json.hpp"
 #include "server/routes/requests/fields.hpp"
@@ -71,7 +70,7 @@ inline void refuse(const Exchange& exchange, const Error& error, Value::Map curr
 template <class T>
 [[nodiscard]] Result<std::vector<T>> objects_in(Fields& in, std::string_view key,
                                                 T (*read)(Fields&)) {
-    const Value field = opened_value(in.unopened(key), 1);
+    const Value field = in.value(key);
     const auto* list = field.as<Value::List>();
     std::vector<T> all;
     if (list == nullptr) {
@@ -79,8 +78,7 @@ template <class T>
         return all;
     }
     for (const Value& each : *list) {
-        const Value members = opened_value(each, 1);
-        const auto* map = members.as<Value::Map>();
+        const auto* map = each.as<Value::Map>();
         Fields object(map == nullptr ? Value::Map{} : *map);
         all.push_back(read(object));
         if (auto error = object.error()) {

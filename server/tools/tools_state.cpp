@@ -1,7 +1,6 @@
 // Tools of a model: shared state.
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
-#include "server/documents/unopened_answers.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/tools/tools.hpp"
 #include <starling/search.hpp>
@@ -76,20 +75,19 @@ Error not_ready() {
 void get_value(ToolCall& call) {
     const std::string key = call.arguments.required("key");
     if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
-    call.node.ask(for_printing(calls::get(key)))
-        .then([&node = call.node, answer = call.answer, key](const Result<EntryPage>& page) {
-            if (!page) return answer.refuse(page.error());
-            if (page->entries.size() == 1) return answer.give(whole_entry(page->entries.front()));
-            if (page->entries.empty() && !node.ready()) return answer.refuse(not_ready());
-            if (page->entries.empty()) {
-                return answer.refuse({ErrorCode::not_found, "key_missing",
-                                      "there is no value under " + printable(key), "",
-                                      Changed::no});
-            }
-            Value::List items;  // one for each type
-            for (const Entry& entry : page->entries) items.emplace_back(whole_entry(entry));
-            answer.give({{"key", key}, {"items", std::move(items)}});
-        });
+    call.node.get(key).then([&node = call.node, answer = call.answer,
+                             key](const Result<EntryPage>& page) {
+        if (!page) return answer.refuse(page.error());
+        if (page->entries.size() == 1) return answer.give(whole_entry(page->entries.front()));
+        if (page->entries.empty() && !node.ready()) return answer.refuse(not_ready());
+        if (page->entries.empty()) {
+            return answer.refuse({ErrorCode::not_found, "key_missing",
+                                  "there is no value under " + printable(key), "", Changed::no});
+        }
+        Value::List items;  // one for each type
+        for (const Entry& entry : page->entries) items.emplace_back(whole_entry(entry));
+        answer.give({{"key", key}, {"items", std::move(items)}});
+    });
 }
 
 // Somebody else was faster: the model decides again, with what is there now.
@@ -238,7 +236,7 @@ void list_values(ToolCall& call) {
     const ListOptions options{.reverse = call.arguments.flag("reverse"),
                               .keys_only = call.arguments.flag("keys_only")};
     if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
-    call.answer.give(call.node.ask(for_printing(calls::list(prefix, after, max, options))),
+    call.answer.give(call.node.ask(calls::list(prefix, after, max, options)),
                      [options](const EntryPage& page) {
                          Value::List items;
                          for (const Entry& entry : page.entries) {

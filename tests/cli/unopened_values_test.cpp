@@ -1,16 +1,17 @@
 // Each conversion that works without a tree is compared with the one that builds it.
 #include "base/encoded_value.hpp"
-#include "node/core/folded_values.hpp"
+#include "node/calls/call.hpp"
 #include "node/kit/public_values.hpp"
+#include "runtime/json/json_forms.hpp"
 #include "server/common/json.hpp"
 #include "server/documents/documents.hpp"
 #include "server/documents/entry_json.hpp"
-#include "server/documents/unopened_answers.hpp"
 #include "tests/cli/any_value.hpp"
 
 #include <catch2/catch.hpp>
 
 #include <string>
+#include <thread>
 #include <vector>
 
 namespace starling::cli::unopened_values_test {
@@ -36,8 +37,7 @@ std::string uses_of(const Value& value) {
     Writer out(field);
     write_value(out, value);
     return value.json() + value.json(2) + wrapped.json() + to_hex(value_bytes(value)) +
-           to_hex(value_bytes(wrapped)) + to_hex(field) + to_hex(value_bytes(opened_value(value))) +
-           to_hex(value_bytes(opened_value(value, 1))) +
+           to_hex(value_bytes(wrapped)) + to_hex(field) + to_hex(value_bytes(value[0])) +
            std::to_string(value.alternatives().index()) + fault_text(value, 20) +
            fault_text(wrapped, limits::value_bytes);
 }
@@ -173,7 +173,7 @@ Entry any_entry() {
 TEST_CASE("an unopened value behaves like the value that its bytes encode", "[cli][values]") {
     CHECK(holds(500, [] {
         const Value value = Value::List{any_value()};
-        const auto same = unopened_from(value_bytes(value));
+        const auto same = value_from(value_bytes(value));
         RC_ASSERT(same && encoding_of(*same) != nullptr);
         RC_ASSERT(*same == value);
         RC_ASSERT(*same != Value(Value::List()));
@@ -190,7 +190,7 @@ TEST_CASE("damaged bytes and trailers are read as the decoder reads them", "[cli
         encode_value(out, any_value(2));
         if (has_more) encode_value(out, any_value(1));
         if (below(4) > 0) damage(bytes);
-        RC_ASSERT(uses_of(unopened_from(bytes)) == uses_of(value_from(bytes)));
+        RC_ASSERT(uses_of(value_from(bytes)) == uses_of(tree_from(bytes)));
     }));
 }
 
@@ -200,8 +200,8 @@ TEST_CASE("bytes that are not canonical become an ordinary value", "[cli][values
                  "9191d1ff80", "9191d90161", "91dc000101", "9191ca3f800000",
                  "9191cfffffffffffffffff", "918120c4040000803f");
     const Bytes bytes = from_hex(hex).value();
-    CHECK(encoding_of(unopened_from(bytes).value()) == nullptr);
-    CHECK(uses_of(unopened_from(bytes)) == uses_of(value_from(bytes)));
+    CHECK(encoding_of(value_from(bytes).value()) == nullptr);
+    CHECK(uses_of(value_from(bytes)) == uses_of(tree_from(bytes)));
 }
 
 TEST_CASE("JSON that is read in one pass gives the same value or error", "[cli][values]") {
@@ -210,11 +210,10 @@ TEST_CASE("JSON that is read in one pass gives the same value or error", "[cli][
     CHECK(holds(1500, [&] {
         std::string text = any_json_container(static_cast<int>(below(3)));
         if (below(4) == 0) damage(text);
-        const auto value = unopened_from_json(text);
+        const auto value = Value::from_json(text);
         packed += value && encoding_of(*value) != nullptr ? 1 : 0;
         refused += value ? 0 : 1;
-        RC_ASSERT(uses_of(value) == uses_of(Value::from_json(text)));
-        RC_ASSERT(uses_of(json_members(text)) == uses_of(value));
+        RC_ASSERT(uses_of(value) == uses_of(io::tree_from_json(text)));
     }));
     CHECK(packed > 500);
     CHECK(refused > 200);
@@ -236,7 +235,7 @@ TEST_CASE("each width of a header is converted in one pass", "[cli][values]") {
                                     -number * number / 2,
                                     -number * number / 2 - 1};
     const std::string text = value.json();
-    const Value same = unopened_from_json(text).value();
+    const Value same = Value::from_json(text).value();
     CHECK(encoding_of(same) != nullptr);
     CHECK(is_same(same, value));
     CHECK((same.json() == text));
@@ -254,17 +253,17 @@ TEST_CASE("strings of any length are printed whole at any offset", "[cli][values
             map[std::move(key)] = below(4) == 0 ? Value(any_whole()) : Value(any_long_text());
         }
         const Value value = Value::List{map};
-        RC_ASSERT(unopened_from(value_bytes(value)).value().json() == value.json());
+        RC_ASSERT(value_from(value_bytes(value)).value().json() == value.json());
     }));
 }
 
 TEST_CASE("a value near the limit of depth gets the same error in one pass", "[cli][values]") {
     const std::size_t depth = GENERATE(14U, 15U, 16U, 17U, 64U, 65U);
     const std::string text = std::string(depth, '[') + std::string(depth, ']');
-    const auto value = Value::from_json(text);
-    CHECK(uses_of(unopened_from_json(text)) == uses_of(value));
+    const auto value = io::tree_from_json(text);
+    CHECK(uses_of(Value::from_json(text)) == uses_of(value));
     const Bytes bytes = value_bytes(value.value_or(Value()));
-    CHECK(uses_of(unopened_from(bytes)) == uses_of(value_from(bytes)));
+    CHECK(uses_of(value_from(bytes)) == uses_of(tree_from(bytes)));
 }
 
 TEST_CASE("a list with too many items for the decoder is not canonical", "[cli][values]") {
@@ -281,8 +280,8 @@ TEST_CASE("a page that is printed directly has the text of its document", "[cli]
         EntryPage page{.entries = {}, .more = below(2) == 0, .as_of = {}, .last = any_text()};
         if (below(2) == 0) page.as_of = Duration(below(10'000'000));
         for (std::size_t left = below(3); left > 0; --left) page.entries.push_back(any_entry());
-        const auto read = for_printing(calls::Request<EntryPage>{{}, nullptr}).read;
-        const auto same = read(encoded(node::Ok{page}), {});
+        Decoder decoder;
+        const auto same = node::answer_from<EntryPage>(decoder, encoded(node::Ok{page}));
         Value::Map document = document_of(page);
         RC_ASSERT(page_json(same.value()) == json_text(document));
         Value::List keys;
@@ -297,20 +296,38 @@ TEST_CASE("a page that is printed directly has the text of its document", "[cli]
     }));
 }
 
-TEST_CASE("a request is folded exactly if a list in it must become a blob", "[cli][values]") {
-    constexpr std::size_t header_bytes = 5;
-    for (const bool is_large : {false, true}) {
-        const std::size_t count = limits::encoded_value_bytes - header_bytes + (is_large ? 1 : 0);
-        const Value list = Value::List(count);
-        const Value value = Value::Map{{"a", 1}, {"list", list}, {"z", Value::List{"small"}}};
-        const Bytes request = node::request_bytes(node::WriteAsk{{WriteStep::set("k", value)}, {}});
-        node::FoldedValues folded;
-        Decoder decoder;
-        const auto ask = node::request_from<node::WriteAsk>(decoder, folded.fold(request));
-        CHECK(folded.has_left() == is_large);
-        Bytes bytes = value_bytes(ask.value().steps[0].value);
-        folded.unfold(bytes);
-        CHECK((bytes == value_bytes(value)));
+TEST_CASE("reading a field of a request leaves the document in it unopened", "[cli][values]") {
+    const Value document = Value::List(2000, Value::Map{{"role", "user"}});
+    Value request = Value::Map{{"small", Value::List{1}}, {"value", document}};
+    request = Value::Map{{"params", Value::Map{{"arguments", request}}}};
+    const Value read = Value::from_json(request.json()).value();
+    const Value& arguments = read["params"]["arguments"];
+    CHECK(encoding_of(arguments["small"]) == nullptr);
+    CHECK(encoding_of(arguments["value"]) != nullptr);
+    CHECK(arguments["value"][1999]["role"] == Value("user"));
+    CHECK((read == request));
+}
+
+TEST_CASE("a deep value holds only a few copies of its bytes", "[cli][values]") {
+    Value value = std::string(2000, 'a');
+    for (int level = 0; level < 12; ++level) value = Value::List{value};
+    const Value read = value_from(value_bytes(value)).value();
+    int copies = 0;
+    for (const Value* at = &read; !at->is_null(); at = &(*at)[0])
+        copies += encoding_of(*at) != nullptr ? 1 : 0;
+    CHECK(copies == 4);
+}
+
+TEST_CASE("threads that open one value at the same time get the same tree", "[cli][values]") {
+    const Bytes bytes = value_bytes(Value::List(20'000, Value::Map{{"n", 1}}));
+    for (int round = 0; round < 20; ++round) {
+        const Value value = value_from(bytes).value();
+        const Value::List* theirs = nullptr;
+        std::thread other([&] { theirs = value.as<Value::List>(); });
+        const auto* ours = value.as<Value::List>();
+        other.join();
+        REQUIRE(ours == theirs);
+        REQUIRE(ours->size() == 20'000);
     }
 }
 

@@ -1,6 +1,7 @@
 // JSON of requests: what is read prints as a text that reads as the same value.
 #include "base/assert.hpp"
 #include "base/value_codec.hpp"
+#include "runtime/json/json_forms.hpp"
 #include "server/common/json.hpp"
 
 #include <cstdint>
@@ -10,12 +11,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t siz
     // NOLINTNEXTLINE(cppcoreguidelines-pro-type-reinterpret-cast)
     const std::string_view input(reinterpret_cast<const char*>(bytes), size);
     const auto value = starling::cli::json_value(input);
-    const auto members = starling::cli::json_members(input);
-    STARLING_ASSERT(members.has_value() == value.has_value());
+    const auto tree = starling::io::tree_from_json(input);
+    STARLING_ASSERT(tree.has_value() == value.has_value());
     if (!value) return 0;
-    STARLING_ASSERT(starling::value_bytes(*members) == starling::value_bytes(*value));
+    STARLING_ASSERT(starling::value_bytes(*tree) == starling::value_bytes(*value));
     const std::string text = starling::cli::json_text(*value);
-    STARLING_ASSERT(starling::cli::json_text(*members) == text);
     const auto again = starling::cli::json_value(text);
     STARLING_ASSERT(again.has_value());
     STARLING_ASSERT(starling::value_bytes(*again) == starling::value_bytes(*value));

@@ -3,10 +3,8 @@
 #include "base/assert.hpp"
 #include "base/base64.hpp"
 #include "base/blob_ref.hpp"
-#include "base/encoded_value.hpp"
 #include "base/packed_vectors.hpp"
 #include "base/value_codec.hpp"
-#include "node/core/folded_values.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/cause_log.hpp"
 #include "node/kit/key_records.hpp"
@@ -26,13 +24,13 @@ void check_value(std::string_view input) {
     const ByteView bytes = view_of(input);
     std::string json;
     cli::write_stored_json(bytes, json);
-    ignore(node::placed_in(bytes), node::FoldedValues().fold(bytes));
+    ignore(node::placed_in(bytes));
     const auto value = value_from(bytes);
-    const auto same = unopened_from(bytes);
-    STARLING_ASSERT(same.has_value() == value.has_value());
+    const auto tree = tree_from(bytes);
+    STARLING_ASSERT(tree.has_value() == value.has_value());
     if (!value) return;
     const Bytes canonical = value_bytes(*value);
-    STARLING_ASSERT(value_bytes(*same) == canonical && same->json() == value->json());
+    STARLING_ASSERT(value_bytes(*tree) == canonical && tree->json() == value->json());
     const auto again = value_from(canonical);
     STARLING_ASSERT(again && value_bytes(*again) == canonical);
     // The direct conversion keeps the order of keys, so it only has to agree on canonical bytes.
@@ -47,11 +45,8 @@ void check_value(std::string_view input) {
 void check_vector(std::string_view input) {
     ignore(stored_vector(view_of(input), "v"), with_packed_vector(view_of(input), "v"));
     const auto value = value_from(view_of(input));
-    const auto same = unopened_from(bytes);
-    STARLING_ASSERT(same.has_value() == value.has_value());
     if (!value) return;
     const Bytes canonical = value_bytes(*value);
-    STARLING_ASSERT(value_bytes(*same) == canonical && same->json() == value->json());
     const auto packed = with_packed_vector(canonical, "v");
     if (!packed) return;
     const auto again = value_from(*packed);

@@ -175,8 +175,7 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
                      "starling help apply", Changed::no};
     }
     const auto views = read(step.key, turn);
-    const Value stored =
-        views.empty() ? Value() : entry_of(views.front(), turn.now.mesh_time()).value();
+    const Value stored = views.empty() ? Value() : entry(views.front(), turn).value();
     auto drops = refusal_to_drop(step, stored, step.value);
     if (STARLING_MUTANT(229, !step.if_version, false)) {
         step.if_version = rules_.version() == 0 ? "" : std::to_string(rules_.version());

@@ -80,7 +80,7 @@ std::vector<crdt::View> StateService::read(const std::string& key, const Turn& t
 }
 
 Entry StateService::entry(const crdt::View& view, const Turn& turn) {
-    Entry entry = unopened_entry_of(view, turn.now.mesh_time());
+    Entry entry = entry_of(view, turn.now.mesh_time());
     const auto& contested = store_.values().contested();
     if (!contested.empty() && contested.contains({view.key, crdt::Type::any}))
         entry.conflicted = true;

@@ -1,7 +1,6 @@
 #include "node/services/state/state_values.hpp"
 
 #include "base/blob_ref.hpp"
-#include "base/encoded_value.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/key_records.hpp"
@@ -77,16 +76,10 @@ crdt::View without_expired_losers(crdt::View view, WallTime now) {
     return view;
 }
 
-// The same as detail::unpacked(), for a value that only goes into a response.
-Value passed_on(const Bytes& bytes) {
-    auto value = unopened_from(bytes);
-    return value ? std::move(*value) : Value(bytes);
-}
-
 // A large value that a change has removed or displaced may be gone from every node, and the change
 // must not wait for it.
 Value former_value(const Bytes& bytes) {
-    return has_blob_marker(bytes) ? Value() : passed_on(bytes);
+    return has_blob_marker(bytes) ? Value() : detail::unpacked(bytes);
 }
 
 quorum::Record notes_in(const Bytes& record) {
@@ -182,14 +175,6 @@ crdt::Type type_of(KeyType type) {
 }
 
 Entry entry_of(const crdt::View& view, WallTime now) {
-    Entry entry = unopened_entry_of(view, now);
-    for (Value& value : entry.values) {
-        if (encoding_of(value) != nullptr) value = opened_value(value);
-    }
-    return entry;
-}
-
-Entry unopened_entry_of(const crdt::View& view, WallTime now) {
     Entry entry = written_by(view, now);
     entry.key = view.key;
     entry.type = key_type_of(view.type);
@@ -205,7 +190,7 @@ Entry unopened_entry_of(const crdt::View& view, WallTime now) {
     entry.unavailable = view.type == crdt::Type::set && !fits_response(view);
     if (entry.unavailable) return entry;
     entry.values.reserve(view.elements.size());
-    each_value(view, [&](const Bytes& value) { entry.values.push_back(passed_on(value)); });
+    each_value(view, [&](const Bytes& value) { entry.values.push_back(detail::unpacked(value)); });
     return entry;
 }
 
@@ -270,7 +255,7 @@ StateChange state_change_of(const crdt::Change& change, const std::optional<crdt
     told.remote = change.cause == crdt::Cause::remote;
     told.staleness = told.remote ? age_of(change.time, now) : Duration{0};
     if (settled) {
-        told.entry = unopened_entry_of(*settled, now);
+        told.entry = entry_of(*settled, now);
         told.removed = settled->is_deleted;
         if (told.removed) told.entry.values.clear();
         for (const crdt::Sibling& each : settled->siblings) {
@@ -297,10 +282,9 @@ StateChange state_change_of(const crdt::Change& change, const std::optional<crdt
     if (change.type == crdt::Type::counter) {
         told.entry.sum = change.after ? sum_in(*change.after) : 0;
     } else if (change.contest) {
-        told.entry.values =
-            unopened_entry_of(without_expired_losers(*change.contest, now), now).values;
+        told.entry.values = entry_of(without_expired_losers(*change.contest, now), now).values;
     } else if (value) {
-        told.entry.values.push_back(told.removed ? former_value(*value) : passed_on(*value));
+        told.entry.values.push_back(told.removed ? former_value(*value) : detail::unpacked(*value));
     }
     return told;
 }

@@ -78,8 +78,6 @@ bool settle_view(crdt::View& view, const Policy& policy);
                                                   const Policy& policy);
 
 [[nodiscard]] Entry entry_of(const crdt::View& view, WallTime now);
-// The same with unopened values (base/encoded_value.hpp), for a response.
-[[nodiscard]] Entry unopened_entry_of(const crdt::View& view, WallTime now);
 [[nodiscard]] Contest contest_of(const crdt::View& view);
 // Of the views of one key, which have different types.
 [[nodiscard]] Contest contest_of_types(const std::vector<crdt::View>& views);
@@ -93,8 +91,7 @@ bool settle_view(crdt::View& view, const Policy& policy);
 // The same with its large values.
 [[nodiscard]] std::size_t listed_size_of(const crdt::View& view);
 
-// `settled`: what the rules made of the concurrent values that the change left. The values of
-// the result are unopened.
+// `settled`: what the rules made of the concurrent values that the change left.
 [[nodiscard]] StateChange state_change_of(const crdt::Change& change,
                                           const std::optional<crdt::View>& settled, WallTime now);
 

@@ -3,7 +3,6 @@
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
 #include "server/documents/events.hpp"
-#include "server/documents/unopened_answers.hpp"
 #include "server/http/headers.hpp"
 #include "server/routes/events/cloud_events.hpp"
 #include "server/routes/events/portable_cursor.hpp"
@@ -107,7 +106,7 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
     Fields in = Fields::of_body(request);
     Publication event;
     event.type = in.required("type");
-    event.data = in.unopened("data");
+    event.data = in.value("data");
     event.subject = in.text("subject");
     event.id = in.text("id");
     event.attributes = in.value("attributes");
@@ -154,19 +153,18 @@ void list_events(Node& node, const HttpRequest& request, const Exchange& exchang
         in.fault("wait_ms", "wait_ms has no effect with by_time");
     if (const auto error = in.error()) return exchange.fail(*error);
     if (!may_change_nodes(request) || query.by_time || query.newest) {
-        return answer_with(node.ask(for_printing(calls::events(query))), exchange,
+        return answer_with(node.events(query), exchange,
                            [](const EventPage& page) { return document_of(page); });
     }
     const PortableCursor before(node.id(), query);
     before.apply_to(query);
-    answer_with(node.ask(for_printing(calls::events(query))), exchange,
-                [before](const EventPage& page) {
-                    PortableCursor cursor = before;
-                    cursor.advance(page);
-                    Value::Map document = document_of(page);
-                    document["cursor"] = cursor.text();
-                    return document;
-                });
+    answer_with(node.events(query), exchange, [before](const EventPage& page) {
+        PortableCursor cursor = before;
+        cursor.advance(page);
+        Value::Map document = document_of(page);
+        document["cursor"] = cursor.text();
+        return document;
+    });
 }
 
 // Events as fast as the client reads them; between two pages nothing waits here.
@@ -185,13 +183,12 @@ public:
             exchange_.push("cursor", json_text(Value::Map{{"cursor", cursor_->text()}}));
             cursor_->apply_to(query_);
         }
-        node_.ask(for_printing(calls::events(query_)))
-            .then([self = shared_from_this()](Result<EventPage> page) {
-                if (!self->exchange_.is_open()) return;
-                if (page) return self->take(std::move(*page));
-                if (page.error().name == "value_unavailable") return self->ask();
-                self->exchange_.end_stream(page.error());
-            });
+        node_.events(query_).then([self = shared_from_this()](Result<EventPage> page) {
+            if (!self->exchange_.is_open()) return;
+            if (page) return self->take(std::move(*page));
+            if (page.error().name == "value_unavailable") return self->ask();
+            self->exchange_.end_stream(page.error());
+        });
     }
 
 private:

@@ -2,7 +2,6 @@
 #include "server/common/json.hpp"
 #include "server/documents/documents.hpp"
 #include "server/documents/events.hpp"
-#include "server/documents/unopened_answers.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/requests/fields.hpp"
 #include "server/routes/requests/read_into.hpp"
@@ -42,11 +41,10 @@ void serve_group(Node& node, const HttpRequest& request, const Exchange& exchang
     const node::GroupServeAsk ask{options, in.flag("prefetch")};
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto kept = std::make_shared<std::optional<Watch>>();
-    auto watch =
-        node.follow(for_printing(node::stream_for(ask)), [exchange](const Result<GroupWork>& work) {
-            if (!work) return exchange.end_stream(work.error());
-            push_work(exchange, *work);
-        });
+    auto watch = node.follow(node::stream_for(ask), [exchange](const Result<GroupWork>& work) {
+        if (!work) return exchange.end_stream(work.error());
+        push_work(exchange, *work);
+    });
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
     exchange.begin_stream([kept] { kept->reset(); }, StreamUse::working);

@@ -2,7 +2,6 @@
 #include "server/common/json.hpp"
 #include "server/documents/documents.hpp"
 #include "server/documents/mail.hpp"
-#include "server/documents/unopened_answers.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/requests/fields.hpp"
 #include "server/routes/requests/read_into.hpp"
@@ -23,7 +22,7 @@ void send_mail(Node& node, const HttpRequest& request, const Exchange& exchange)
     Fields in = Fields::of_body(request);
     Letter letter;
     letter.to = in.required("to");
-    letter.data = in.unopened("data");
+    letter.data = in.value("data");
     letter.id = in.text("id");
     letter.reply_to = in.text("reply_to");
     letter.keep =
@@ -52,7 +51,7 @@ void send_mail(Node& node, const HttpRequest& request, const Exchange& exchange)
 // `whole`: the response joins all pages.
 void reply_with_mail(Node& node, MailQuery query, bool whole, Value::List items,
                      const Exchange& exchange) {
-    node.ask(for_printing(calls::list_messages(query)))
+    node.ask(calls::list_messages(query))
         .then([&node, query, whole, items = std::move(items),
                exchange](const Result<MailPage>& page) mutable {
             if (!page) return exchange.fail(page.error());
@@ -107,7 +106,7 @@ void serve_mail(Node& node, const HttpRequest& request, const Exchange& exchange
     read_into(in, options);
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto kept = std::make_shared<std::optional<Watch>>();
-    auto watch = node.follow(for_printing(calls::receive_messages(agent, options)),
+    auto watch = node.follow(calls::receive_messages(agent, options),
                              [exchange](const Result<MailDelivery>& next) {
                                  if (!next) return exchange.end_stream(next.error());
                                  if (next->work.empty()) return exchange.push("member", "{}");

@@ -1,6 +1,5 @@
 #include "server/routes/requests/fields.hpp"
 
-#include "base/encoded_value.hpp"
 #include "base/field_error.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
@@ -14,7 +13,7 @@ namespace starling::cli {
 Fields Fields::of_body(const HttpRequest& request) {
     Fields fields;
     if (request.body.empty()) return fields;
-    const auto body = request.json ? *request.json : json_members(request.body);
+    const auto body = request.json ? *request.json : json_value(request.body);
     const auto* map = body ? body->as<Value::Map>() : nullptr;
     if (!body)
         fields.error_ = body.error();
@@ -44,24 +43,16 @@ void Fields::fault_inside(std::string_view key, const Fields& object) {
         fault(field_path(key, inner->field), fmt::format("{}: {}", key, inner->message));
 }
 
-Value* Fields::find(std::string_view key) {
-    const auto found = map_.find(key);
-    if (found == map_.end()) return nullptr;
-    taken_.insert(found->first);
-    return &found->second;
-}
-
 const Value& Fields::take(std::string_view key) {
     static const Value null;
-    Value* value = find(key);
-    if (value == nullptr) return null;
-    if (encoding_of(*value) != nullptr) *value = opened_value(*value);
-    return *value;
+    const auto found = map_.find(key);
+    if (found == map_.end()) return null;
+    taken_.insert(found->first);
+    return found->second;
 }
 
 bool Fields::has(std::string_view key) {
-    const Value* value = find(key);
-    return value != nullptr && !value->is_null();
+    return !take(key).is_null();
 }
 
 std::string Fields::text(std::string_view key) {
@@ -98,17 +89,8 @@ Value Fields::value(std::string_view key) {
 }
 
 Value Fields::required_value(std::string_view key) {
-    return opened_value(required_unopened(key));
-}
-
-Value Fields::unopened(std::string_view key) {
-    const Value* value = find(key);
-    return value == nullptr ? Value() : *value;
-}
-
-Value Fields::required_unopened(std::string_view key) {
     if (!map_.contains(key)) fault(key, fmt::format("the field {} is missing", key));
-    return unopened(key);
+    return take(key);
 }
 
 bool Fields::flag(std::string_view key, bool fallback) {

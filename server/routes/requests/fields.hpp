@@ -46,11 +46,6 @@ public:
     [[nodiscard]] std::vector<std::string> texts(std::string_view key);
     [[nodiscard]] Value value(std::string_view key);           // null when missing
     [[nodiscard]] Value required_value(std::string_view key);  // may be null
-
-    // The same, for a value that only goes into a call (base/encoded_value.hpp).
-    [[nodiscard]] Value unopened(std::string_view key);
-    [[nodiscard]] Value required_unopened(std::string_view key);
-
     [[nodiscard]] bool flag(std::string_view key, bool fallback = false);
     [[nodiscard]] std::int64_t amount(std::string_view key);  // may be negative
     [[nodiscard]] std::uint64_t number(std::string_view key, std::uint64_t fallback,
@@ -72,11 +67,10 @@ public:
 private:
     Fields() = default;
 
-    [[nodiscard]] Value* find(std::string_view key);  // null when missing
     [[nodiscard]] const Value& take(std::string_view key);
     [[nodiscard]] std::optional<std::int64_t> whole(std::string_view key, const Value& value);
 
-    Value::Map map_;  // take() opens its values
+    Value::Map map_;
     std::set<std::string, std::less<>> taken_;
     std::optional<Error> error_;
 };

@@ -34,7 +34,7 @@ bool LongBodies::takes(const HttpRequest& request) const {
 void LongBodies::parse(const HttpRequest& request, const Exchange& exchange, Then then) {
     const auto parsing = std::make_shared<Parsing>(Parsing{request, exchange, std::move(then)});
     // If no thread can be started, the work is deferred, and finish() does it.
-    parsing->json = std::async(json_members, std::string_view(parsing->request.body));
+    parsing->json = std::async(json_value, std::string_view(parsing->request.body));
     parsing_ = parsing;
     finish(parsing);
 }

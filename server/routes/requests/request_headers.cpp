@@ -151,7 +151,7 @@ Result<Value> own_fields(const HttpRequest& request, bool is_merge_patch, bool i
     Value::Map fields;
     if (in_query) fields.insert(request.query.begin(), request.query.end());
     if (request.body.empty() && !is_merge_patch) return Value(std::move(fields));
-    auto body = json_members(request.body);
+    auto body = json_value(request.body);
     if (!body || !is_merge_patch) return body;
     if (fields.emplace("value", std::move(*body)).second) return Value(std::move(fields));
     return tl::unexpected(field_error("query_malformed", "value",

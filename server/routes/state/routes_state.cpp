@@ -2,7 +2,6 @@
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
 #include "server/documents/entry_json.hpp"
-#include "server/documents/unopened_answers.hpp"
 #include "server/http/paged_stream.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/requests/fields.hpp"
@@ -21,7 +20,7 @@ namespace {
 constexpr std::string_view state_path = "/v1/state/";
 constexpr std::string_view history_path = "/v1/history/";
 constexpr std::uint64_t entries_page_max = 996;
-constexpr std::uint64_t changes_page_max = 1000;
+constexpr std::uint64_t changes_page_max = 32;
 constexpr std::uint32_t watch_page = 64;                // keys that a watch asks for at a time
 constexpr auto ready_within = std::chrono::minutes{1};  // then a watch looks again
 
@@ -69,14 +68,14 @@ WriteStep set_step(Fields& in, const std::string& key, const Value& value, KeyTy
 
 WriteStep step_for(Fields& in, const std::string& key, const std::string& action) {
     if (action.empty() || action == "set") {
-        const Value value = in.required_unopened("value");
+        const Value value = in.required_value("value");
         return set_step(in, key, value, type_in(in));
     }
     if (action == "del" || action == "delete") return WriteStep::del(key);
     if (action == "add") return WriteStep::add(key, in.amount("amount"));
-    if (action == "insert") return WriteStep::insert(key, in.required_unopened("value"));
-    if (action == "remove") return WriteStep::remove(key, in.required_unopened("value"));
-    if (action == "patch") return WriteStep::patch(key, in.required_unopened("value"));
+    if (action == "insert") return WriteStep::insert(key, in.required_value("value"));
+    if (action == "remove") return WriteStep::remove(key, in.required_value("value"));
+    if (action == "patch") return WriteStep::patch(key, in.required_value("value"));
     if (action == "begin" || action == "end") {
         const std::string act = in.required("act");
         WriteStep step = action == "end" ? WriteStep::end(key, act) : WriteStep::begin(key, act);
@@ -107,7 +106,7 @@ WriteStep transaction_step_in(Fields& in) {
     if (action == "publish") {
         Publication event;
         event.type = in.required("type");
-        event.data = in.unopened("data");
+        event.data = in.value("data");
         event.subject = in.text("subject");
         event.attributes = in.value("attributes");
         return WriteStep::publish(event);
@@ -150,9 +149,8 @@ void get_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
     const auto timeout = in.duration("timeout_ms", std::chrono::seconds{4});
     if (const auto error = in.error()) return exchange.fail(*error);
     const std::string key = path_rest(request, state_path);
-    auto asked =
-        node.ask(for_printing(latest ? calls::latest(key, timeout) : calls::get(key, type)));
-    asked.then([exchange, key, request](const Result<EntryPage>& page) {
+    auto asked = latest ? node.latest(key, timeout) : node.get(key, type);
+    asked.then([exchange, key, request](Result<EntryPage> page) {
         if (!page) return exchange.fail(page.error());
         if (!page->entries.empty()) {
             return exchange.reply(conditional_response(request, etag_of(*page), page_json(*page)));
@@ -166,7 +164,7 @@ void get_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
 
 void put_entry(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
-    const Value value = in.required_unopened("value");
+    const Value value = in.required_value("value");
     const KeyType type = type_in(in);
     const WriteOptions options = options_in(in);
     WriteStep step = set_step(in, path_rest(request, state_path), value, type);
@@ -179,7 +177,7 @@ void put_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
 
 void patch_entry(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
-    const Value patch = in.required_unopened("value");
+    const Value patch = in.required_value("value");
     const WriteOptions options = options_in(in);
     WriteStep step = WriteStep::patch(path_rest(request, state_path), patch);
     take_conditions(in, step);
@@ -238,7 +236,7 @@ void get_snapshot(Node& node, const HttpRequest& request, const Exchange& exchan
     const SnapshotOptions options{in.flag("latest"),
                                   in.duration("timeout_ms", std::chrono::seconds{4})};
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.ask(for_printing(calls::get_many(keys, options))), exchange, shown_document);
+    answer_with(node.ask(calls::get_many(keys, options)), exchange, shown_document);
 }
 
 void list_entries(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -255,7 +253,7 @@ void list_entries(Node& node, const HttpRequest& request, const Exchange& exchan
     if (const auto error = in.error()) return exchange.fail(*error);
     if (!delimiter.empty())
         return answer_with_prefixes(node, {prefix, delimiter, after, max}, exchange);
-    node.ask(for_printing(calls::list(prefix, after, max, options)))
+    node.ask(calls::list(prefix, after, max, options))
         .then([exchange, options](const Result<EntryPage>& page) {
             if (!page) return exchange.fail(page.error());
             // The exchange may add a remark to the document of an empty page.
@@ -314,20 +312,19 @@ PagedStream::Fetch entry_pages(Node& node, const std::string& prefix,
                                const std::weak_ptr<KeptWatch>& kept) {
     return [&node, prefix, kept](const std::string& after, const PagedStream::Take& take) {
         const bool ready = node.ready();
-        node.ask(for_printing(calls::list(prefix, after, watch_page)))
-            .then([=, &node](Result<EntryPage> page) {
-                if (!page) return take(tl::unexpected<Error>(page.error()));
-                if (ready || !page->entries.empty()) {
-                    page->more = page->more || !ready;
-                    return take(pieces_of(std::move(*page)));
-                }
-                node.when_ready(ready_within).then([=, &node](const Result<Status>& status) {
-                    if (!status && status.error().name == "node_closed")
-                        return take(tl::unexpected<Error>(status.error()));
-                    const auto listens = kept.lock();
-                    if (listens && *listens) entry_pages(node, prefix, kept)(after, take);
-                });
+        node.list(prefix, after, watch_page).then([=, &node](Result<EntryPage> page) {
+            if (!page) return take(tl::unexpected<Error>(page.error()));
+            if (ready || !page->entries.empty()) {
+                page->more = page->more || !ready;
+                return take(pieces_of(std::move(*page)));
+            }
+            node.when_ready(ready_within).then([=, &node](const Result<Status>& status) {
+                if (!status && status.error().name == "node_closed")
+                    return take(tl::unexpected<Error>(status.error()));
+                const auto listens = kept.lock();
+                if (listens && *listens) entry_pages(node, prefix, kept)(after, take);
             });
+        });
     };
 }
 
@@ -339,12 +336,13 @@ void watch_entries(Node& node, const HttpRequest& request, const Exchange& excha
     const auto kept = std::make_shared<KeptWatch>();
     const auto stream = std::make_shared<PagedStream>(
         exchange, "state", entry_mark(Phase::caught_up), entry_pages(node, prefix, kept));
-    const auto changed = [stream](const Result<StateChange>& change) {
-        if (!change) return;
-        if (change->phase == Phase::lagged) return stream->lag(entry_mark(Phase::lagged));
-        stream->change(entry_piece(*change), change->partial);
-    };
-    auto watch = node.follow(for_printing(calls::watch(prefix, WatchFrom::now)), changed);
+    auto watch = node.watch(
+        prefix,
+        [stream](const StateChange& change) {
+            if (change.phase == Phase::lagged) return stream->lag(entry_mark(Phase::lagged));
+            stream->change(entry_piece(change), change.partial);
+        },
+        WatchFrom::now);
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
     exchange.begin_stream([kept] { kept->reset(); });

@@ -146,7 +146,7 @@ void post_task_step(Node& node, const HttpRequest& request, const Exchange& exch
     const auto choices = choices_in(in);
     const auto took = in.duration("took_ms", {});
     const std::string name = in.required("name");
-    const Value value = in.unopened("value");
+    const Value value = in.value("value");
     const auto record = in.flag("repeatable") ? calls::record_repeatable_step : calls::record_step;
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.ask(record(award, name, value, choices, took)), exchange, shown_document);
@@ -156,7 +156,7 @@ void post_task_save(Node& node, const HttpRequest& request, const Exchange& exch
     Fields in = Fields::of_body(request);
     const Award award = award_in(in, request, "/save");
     const auto choices = choices_in(in);
-    const Value value = in.unopened("value");
+    const Value value = in.value("value");
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.ask(calls::save_task(award, value, choices)), exchange, shown_document);
 }

@@ -1,6 +1,5 @@
 #include "server/common/json.hpp"
 #include "server/documents/documents.hpp"
-#include "server/documents/unopened_answers.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/requests/fields.hpp"
 #include "server/routes/requests/read_into.hpp"
@@ -44,8 +43,7 @@ void offer_task(Node& node, const HttpRequest& request, const Exchange& exchange
 }
 
 void get_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
-    answer_with(node.ask(for_printing(calls::task(path_rest(request, task_path)))), exchange,
-                shown_document);
+    answer_with(node.task(path_rest(request, task_path)), exchange, shown_document);
 }
 
 void await_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -54,8 +52,7 @@ void await_task(Node& node, const HttpRequest& request, const Exchange& exchange
     const std::string within = in.text("within");
     if (const auto error = in.error()) return exchange.fail(*error);
     const std::string task = path_rest(request, task_path, "/result");
-    answer_with(node.ask(for_printing(calls::task_result(task, wait_for, within))), exchange,
-                shown_document);
+    answer_with(node.ask(calls::task_result(task, wait_for, within)), exchange, shown_document);
 }
 
 void stream_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -102,7 +99,7 @@ calls::Request<TaskReport> task_report_in(Fields& in, const Award& award, std::s
     if (action == "decline" && in.flag("final"))
         return calls::decline_for_good(award, in.text("reason"), choices);
     if (action == "decline") return calls::decline_run(award, in.text("reason"), choices);
-    return calls::finish_run(award, in.unopened("result"), choices);
+    return calls::finish_run(award, in.value("result"), choices);
 }
 
 // /v1/tasks/ID/finish and its like.
@@ -398,11 +395,9 @@ TaskOffer offer_in(Fields& in) {
     TaskOffer task;
     read_into(in, task,
               {{.field = "skill", .is_required = true},
-               {.field = "payload", .is_elsewhere = true},
                {.field = "priority", .max = 9},
                {.field = "attempts", .max = 255},
                {.field = "at_ms", .is_elsewhere = true}});
-    task.payload = in.unopened("payload");
     task.at_ms = time_ms_in(in, "at_ms", Tense::future);
     return task;
 }
