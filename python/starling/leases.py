@@ -234,8 +234,7 @@ class Lease:
                         while True:
                             self._take(stream, *await stream.next())
                     finally:
-                        stream.say_goodbye()
-                        stream.close()
+                        self._session._node.spare_streams.end(stream)
                 except (Broken, NodeUnreachable, NotReady, TooManyConnections):
                     pass
                 except Error as error:
@@ -288,7 +287,8 @@ class Lease:
 
     async def _open(self, session: str, wait_ms: int) -> EventStream:
         query = {**self._fields, "session": session, "wait_ms": wait_ms, "fence": self.fence}
-        return await self._session._node.open_stream(path_of("holds", self.name) + query_of(query))
+        path = path_of("holds", self.name) + query_of(query)
+        return await self._session._node.open_stream(path, is_of_lock=True)
 
     async def _release(self) -> None:
         path = path_of("leases", self.name, "release")
@@ -314,7 +314,7 @@ class NodeLock(Lease):
         fields = {**self.fields, "fence": self.fence}
         if self._wait is not None:
             fields["wait_ms"] = max(0, wait_ms - round((self._within - self._wait) * 1000))
-        return await node.open_stream(self.path, fields, current_trace())
+        return await node.open_stream(self.path, fields, current_trace(), is_of_lock=True)
 
     async def abandon(self) -> None:
         """Releases the lease of an act that has not ended, so that the next act finds it free."""

@@ -44,6 +44,7 @@ void Exchange::reply_stream_head() const {
     auto* client = server_->client(connection_, request_);
     if (client == nullptr || client->state != HttpServer::State::handling) return;
     client->output += http_stream_head();
+    client->keep_alive = false;
     client->state = HttpServer::State::last_words;
     client->since = HttpServer::Clock::now();
     server_->write_to(*client);
@@ -75,7 +76,7 @@ void Exchange::begin_stream(std::function<void()> ended, StreamUse use) const {
     }
     client->state = HttpServer::State::streaming;
     client->stream_seat = seat;
-    client->output += http_stream_head();
+    client->output += http_stream_head(client->is_chunked ? Connection::keep : Connection::close);
     client->ended = std::move(ended);
     client->since = client->behind_since = HttpServer::Clock::now();
 }
@@ -106,7 +107,7 @@ void Exchange::when_drained(std::function<void()> then) const {
 void Exchange::end_stream() const {
     auto* client = server_->client(connection_, request_);
     if (client == nullptr || client->state != HttpServer::State::streaming) return;
-    client->state = HttpServer::State::last_words;
+    server_->end_stream(*client);
     client->since = HttpServer::Clock::now();
 }
 

@@ -333,9 +333,15 @@ std::string http_text(const HttpResponse& response, Connection connection, Body 
 }
 
 // Without X-Accel-Buffering, nginx holds events back until its buffer is full.
-std::string http_stream_head() {
-    return "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nCache-Control: no-store\r\n"
-           "X-Accel-Buffering: no\r\nConnection: close\r\n\r\n";
+std::string http_stream_head(Connection connection) {
+    return fmt::format(
+        "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nCache-Control: no-store\r\n"
+        "X-Accel-Buffering: no\r\n{}\r\n\r\n",
+        connection == Connection::keep ? "Transfer-Encoding: chunked" : "Connection: close");
+}
+
+std::string http_chunk(std::string_view text) {
+    return fmt::format("{:x}\r\n{}\r\n", text.size(), text);
 }
 
 std::string http_event(std::string_view name, std::string_view text, std::string_view id) {

@@ -72,8 +72,11 @@ enum class Body : std::uint8_t { whole, none };
 // To who asks before it sends a body: Expect: 100-continue.
 inline constexpr std::string_view http_go_ahead = "HTTP/1.1 100 Continue\r\n\r\n";
 
-// The head of an endless text/event-stream.
-[[nodiscard]] std::string http_stream_head();
+// The head of a text/event-stream. One that keeps its connection is sent in chunks.
+[[nodiscard]] std::string http_stream_head(Connection connection = Connection::close);
+
+// An empty chunk ends the response.
+[[nodiscard]] std::string http_chunk(std::string_view text);
 
 // One server-sent event.
 [[nodiscard]] std::string http_event(std::string_view name, std::string_view text,

@@ -111,7 +111,11 @@ void HttpServer::read_encrypted(std::uint64_t id, Client& client) {
     client.gone = client.gone || !count;
     if (!count || *count == 0) return;
     if (client.state == State::streaming) peer.has_said_goodbye = true;
+    if (client.state == State::streaming && client.is_chunked) end_stream(client);
     if (!is_heard) return;
+    // I6. A goodbye may have crossed the end of its stream.
+    if (!client.in_request && client.input.starts_with('\n')) client.input.erase(0, 1);
+    if (client.input.empty()) return;
     peer.request_bytes += *count;
     if (peer.request_bytes <= remote_small_request || buffered_bytes() <= remote_buffered_max) {
         return read_request(id, client);
@@ -142,6 +146,9 @@ std::optional<Error> HttpServer::take_remote_request(Client& client, const HttpR
         return full("1024 remote clients are active");
     }
     peer.has_asked = true;
+    const auto stream = request.headers.find("starling-stream");
+    client.is_chunked = request.is_remote && request.keep_alive &&
+                        stream != request.headers.end() && stream->second == "chunked";
     if (header == request.headers.end()) {
         peer.session.reset();  // a proxy may reuse the connection for another client
         return std::nullopt;
@@ -181,6 +188,16 @@ void HttpServer::drop_if_overdue(Client& client, Clock::time_point now) {
     if (!peer.session || now - peer.session->heard <= peer.session->term) return;
     if (!std::exchange(peer.session->has_expired, true)) ++remote_port_.sessions_expired;
     client.gone = true;
+}
+
+// I6. The handler of the stream may be the caller, so it hears of the end later.
+void HttpServer::read_again(Client& client) {
+    if (auto ended = take_ended(client)) due_.emplace(Clock::now(), std::move(ended));
+    client.drained = nullptr;
+    client.remote->promised_until = {};
+    client.remote->has_said_goodbye = false;
+    client.state = State::reading;
+    ++client.request;  // what the handler still sends reaches nobody
 }
 
 std::function<void()> HttpServer::take_ended(Client& client) {

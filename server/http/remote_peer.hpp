@@ -12,6 +12,9 @@
 //       names its session in the header `Starling-Session: ID;term=MILLISECONDS`.
 //   I5  A request with that header on another port comes through a proxy. Its connection gets a
 //       RemotePeer too, because the client relies on I4 and on Exchange::promise_for.
+//   I6  A stream with the header `Starling-Stream: chunked` is sent in chunks, and its connection
+//       takes the next request after it. A lock would otherwise cost a handshake. The client ends
+//       such a stream with a line feed.
 //
 // Not thread safe.
 #pragma once

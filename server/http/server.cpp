@@ -405,7 +405,7 @@ void HttpServer::sweep_streams() {
             continue;
         }
         wake(id).since = now;
-        client.output = http_heartbeat;
+        client.output = client.is_chunked ? http_chunk(http_heartbeat) : http_heartbeat;
         write_to(client);
         if (client.output == http_heartbeat && !client.remote) client.output.clear();
     }
@@ -434,6 +434,7 @@ void HttpServer::write_to(Client& client) {
 
 // A connection that is closed while the other side writes fails there, before the answer is read.
 void HttpServer::part_from(Client& client) {
+    if (client.is_chunked && client.keep_alive) return read_again(client);
     if (TlsStream* tls = tls_of(client)) tls->finish();
     client.gone = !client.is_writing || ::shutdown(client.fd.get(), SHUT_WR) != 0;
     if (!client.gone) client.state = State::parting;

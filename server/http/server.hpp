@@ -2,7 +2,7 @@
 // thread turns, and handlers called in that thread.
 //
 //   accept ──> reading ──request──> handling ──reply──> writing ──> reading (kept alive) | closed
-//                                      └──begin_stream──> streaming ──> closed
+//                                      └──begin_stream──> streaming ──> closed | reading (chunks)
 //
 // Invariants:
 //   I1  At most 256 connections ask, 1,024 wait for a late answer, 1,024 read streams and 1,024
@@ -231,6 +231,7 @@ private:
         State state = State::reading;
         Seat stream_seat = Seat::asking;  // until its stream begins
         bool keep_alive = true;
+        bool is_chunked = false;  // its stream, if the request begins one (remote_peer.hpp, I6)
         Body body = Body::whole;  // what it gets of an answer
         std::string remark{};     // see Exchange::remark_when_empty
         bool patient = false;     // the answer has no deadline
@@ -264,7 +265,7 @@ private:
     void read_waiting();
     void turn_away(Client& client, const Error& why);
     void write_to(Client& client);
-    static void part_from(Client& client);
+    void part_from(Client& client);
     [[nodiscard]] static Error full(std::string_view what);
     void send(Client& client, const HttpResponse& response);
     void sweep_streams();
@@ -284,6 +285,7 @@ private:
     void admit_queued();
     [[nodiscard]] static bool is_reader(const Client& client);
     void push(Client& client, std::string event, bool is_large);
+    void end_stream(Client& client) const;
     [[nodiscard]] std::size_t queued_bytes() const;
     void shed_slow_readers(Clock::time_point now);
 
@@ -299,6 +301,7 @@ private:
                                                            const HttpRequest& request);
     [[nodiscard]] std::shared_ptr<RemoteSession> session_named(const std::string& header) const;
     void drop_if_overdue(Client& client, Clock::time_point now);
+    void read_again(Client& client);
     [[nodiscard]] std::function<void()> take_ended(Client& client);  // empty if it must wait
 
     std::string path_;

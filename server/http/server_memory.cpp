@@ -92,6 +92,7 @@ bool HttpServer::is_reader(const Client& client) {
 // I2
 void HttpServer::push(Client& client, std::string event, bool is_large) {
     if (client.state != State::streaming) return;
+    if (client.is_chunked) event = http_chunk(event);
     const std::size_t backlog = client.output.size() - client.sent;
     if (backlog == 0) client.since = client.behind_since = Clock::now();  // quiet, not stalled
     client.large_bytes = std::min(client.large_bytes, backlog);
@@ -105,7 +106,16 @@ void HttpServer::push(Client& client, std::string event, bool is_large) {
         client.output += event;
         return;
     }
-    client.output += http_event("lagged", "{}");
+    const std::string lagged = http_event("lagged", "{}");
+    client.output += client.is_chunked ? http_chunk(lagged) : lagged;
+    end_stream(client);
+}
+
+void HttpServer::end_stream(Client& client) const {
+    if (client.is_chunked) {
+        client.output += http_chunk({});
+        client.keep_alive = is_free(Seat::asking, client.place);
+    }
     client.state = State::last_words;
 }
 

@@ -34,6 +34,7 @@ from ..tracing import Trace, current_trace
 from . import forks, long_paths
 from .backoff import Backoff
 from .direct import Direct, Sent, get_once, to_loop
+from .spare_streams import SpareStreams
 from .wire import (
     Broken,
     Connection,
@@ -86,6 +87,7 @@ class LocalNode:
         self._busy = 0
         self._connections: set[Connection] = set()
         self._streams: set[EventStream] = set()
+        self.spare_streams = SpareStreams(loop, IDLE_SECONDS)
         self._looks: asyncio.TimerHandle | None = None  # the next look at deadlines
         self._unrecorded: deque[Trace] = deque()  # any thread may append
         self._recorder: asyncio.Task[None] | None = None
@@ -446,21 +448,29 @@ class LocalNode:
             await asyncio.sleep(backoff.take())
 
     async def open_stream(
-        self, path: str, fields: dict[str, Any] | None = None, trace: Trace | None = None
+        self,
+        path: str,
+        fields: dict[str, Any] | None = None,
+        trace: Trace | None = None,
+        is_of_lock: bool = False,
     ) -> EventStream:
-        """Opens a stream, with a POST if there are `fields`. The caller closes it."""
+        """Opens a stream, with a POST if there are `fields`.
+
+        The caller closes it, or ends that of a lock through `spare_streams`.
+        """
         self.check_caller()
         method = "GET" if fields is None else "POST"
         request = request_bytes(method, path, fields, _headers_of(trace, self))
         if self.is_closed:
             raise self.closed()
         await self._record(trace)
-        stream = await self._dial(lambda: EventStream(self._loop, self._streams.discard))
+        stream = self.spare_streams.take() if is_of_lock else None
+        stream = stream or await self._dial(lambda: EventStream(self._loop, self._streams.discard))
         self._streams.add(stream)
         if self.is_closed:
             stream.close()
             raise self.closed()
-        stream.open(request)
+        stream.open(request, is_of_lock and self.is_remote)
         return stream
 
     def closed(self) -> NodeUnreachable:

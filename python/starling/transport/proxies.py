@@ -25,11 +25,13 @@ def is_proxy_failure(status: int, body: bytes) -> bool:
 
 
 class Chunks:
-    """Decodes the chunked transfer coding, in which a proxy passes a stream on."""
+    """Decodes the chunked transfer coding, in which a proxy or a TLS port sends a stream."""
 
     def __init__(self) -> None:
         self._line = b""  # the beginning of a line with a size
         self._left = 0  # of the current chunk
+        self._is_last = False
+        self.has_ended = False
 
     def decode(self, data: bytes) -> bytes:
         data, self._line = self._line + data, b""
@@ -40,7 +42,9 @@ class Chunks:
                 at += len(parts[-1])
                 self._left -= len(parts[-1])
             elif (end := data.find(b"\n", at)) >= 0:  # the line that ends a chunk is empty
-                self._left = int(data[at:end].partition(b";")[0].strip() or b"0", 16)
+                size = data[at:end].partition(b";")[0].strip()
+                self._left, self.has_ended = int(size or b"0", 16), self._is_last
+                self._is_last = bool(size) and not self._left
                 at = end + 1
             else:
                 self._line = data[at:]

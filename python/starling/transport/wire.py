@@ -1,7 +1,7 @@
 """HTTP/1.1 over a Unix socket or TLS: one connection that is kept, and one stream of events.
 
     Connection   idle ──ask──> waiting ──answer──> idle | lost
-    EventStream  opening ──200──> streaming ──> ended
+    EventStream  opening ──200──> streaming ──> ended | idle, if it came in chunks
 
 Nothing here knows what a request means. Both belong to one event loop.
 """
@@ -285,6 +285,7 @@ class EventStream(asyncio.Protocol):
         "_events",
         "_holds_lock",
         "_input",
+        "_length",
         "_loop",
         "_lost",
         "_over",
@@ -302,24 +303,41 @@ class EventStream(asyncio.Protocol):
         self._loop = loop
         self._lost = lost
         self._transport: asyncio.Transport | None = None
+        self._wake: asyncio.Future[None] | None = None
+        self.remote: Remote | None = None
+        self._token = ""  # of the latest request
+        self.reset()
+
+    def reset(self) -> None:
+        """Forgets the previous stream of this connection."""
         self._input = b""
         self._parts: list[bytes] = []  # of a long line, which are joined once
         self._status = 0
+        self._length = 0  # of the body of an error, if the head has it
         self._chunks: Chunks | None = None
         self._holds_lock = False
         self._events: deque[Event] = deque()
         self._over: Exception | None = None
-        self._wake: asyncio.Future[None] | None = None
-        self.remote: Remote | None = None
-        self._token = ""  # of the latest request
 
-    def open(self, request: bytes) -> None:
+    @property
+    def is_chunked(self) -> bool:
+        return self._status == 200 and self._chunks is not None
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether the stream has ended, and its connection can take another request."""
+        is_open = self._transport is not None and not self._transport.is_closing()
+        return is_open and self._status == 200 and bool(self._chunks and self._chunks.has_ended)
+
+    def open(self, request: bytes, keeps_connection: bool = False) -> None:
         """Requests the stream. Its first event, "opened", comes from this package."""
         assert self._transport is not None
         if self.remote is not None:
             self._token = self.remote.token()
             request = self.remote.authorized(request, self._token)
-        self._transport.write(request.replace(b"\r\n", b"\r\nConnection: close\r\n", 1))
+        header = b"Starling-Stream: chunked" if keeps_connection else b"Connection: close"
+        self._transport.resume_reading()  # the previous stream may have paused it
+        self._transport.write(request.replace(b"\r\n", b"\r\n" + header + b"\r\n", 1))
 
     def say_goodbye(self) -> None:
         """Lets a remote node release the stream's lock at once, instead of at its expiry."""
@@ -352,8 +370,15 @@ class EventStream(asyncio.Protocol):
         self._transport = _with_small_reads(transport)
 
     def data_received(self, data: bytes) -> None:
-        if self._chunks is not None:
-            data = self._chunks.decode(data)
+        self._read(data if self._chunks is None else self._chunks.decode(data))
+        has_ended = self._chunks is not None and self._chunks.has_ended
+        if self._status == 200 and has_ended:
+            self._over = Broken()
+            self._wake_up()
+        elif self._status != 200 and (has_ended or 0 < self._length <= len(self._input)):
+            self.close()  # connection_lost() makes the error
+
+    def _read(self, data: bytes) -> None:
         if self._status == 200 and b"\n" not in data:
             self._parts.append(data)
             return
@@ -366,7 +391,7 @@ class EventStream(asyncio.Protocol):
             if not self._status and not self._read_head():
                 return
             if self._status != 200:
-                return  # the body of an error: it is whole when the connection ends
+                return
             events = self._input.split(b"\n\n")
         self._parts.clear()
         self._input = events.pop()
@@ -381,7 +406,8 @@ class EventStream(asyncio.Protocol):
             if _CHUNKED(head):
                 self._chunks = Chunks()
                 rest = self._chunks.decode(rest)
-            self._status, self._input = int(head[9:12]), rest
+            self._status, self._length, _ = parsed_head(head)
+            self._input = rest
             if self._status == 200:
                 self._events.append(("opened", None))
         return bool(found)

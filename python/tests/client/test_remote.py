@@ -241,6 +241,50 @@ def test_a_lock_outlives_its_broken_connection_but_not_its_block(cluster: Cluste
             assert mesh.lease_info("broken").held
 
 
+def read_until(connection: socket.socket, text: bytes) -> bytes:
+    data = b""
+    while text not in data:
+        more = connection.recv(65536)
+        assert more, data
+        data += more
+    return data
+
+
+def test_a_chunked_stream_ends_at_a_goodbye_and_keeps_its_connection(cluster: Cluster) -> None:
+    header = "Starling-Stream: chunked\r\n"
+    with cluster.https(0, "/v1/holds/chunked?term_ms=60000", header) as secured:
+        assert b"Transfer-Encoding: chunked" in read_until(secured, b"event: held")
+        secured.sendall(b"\n")
+        read_until(secured, b"0\r\n\r\n")
+        secured.sendall(b"\n")  # as a goodbye that has crossed the end of its stream
+        token = f"Authorization: Bearer {cluster.url.token}\r\n"
+        path = "/v1/holds/chunked?wait_ms=30000"
+        secured.sendall(f"GET {path} HTTP/1.1\r\nHost: x\r\n{token}\r\n".encode())
+        assert b"Connection: close" in read_until(secured, b"event: held")
+
+
+async def test_locks_that_follow_each_other_share_connections(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with starling.connect(url=cluster.text(0), timeout=30) as mesh:
+        dial, dialled = mesh._node._dial, []
+        monkeypatch.setattr(mesh._node, "_dial", lambda each: dialled.append(each) or dial(each))
+        for n in range(20):
+            async with mesh.lease("reused", timeout=30), mesh.claim(f"reused/{n}"):
+                assert (await mesh.lease_info("reused")).held
+                with pytest.raises(starling.NotApplied):
+                    await mesh.lease("reused").__aenter__()
+            assert not (await mesh.lease_info("reused")).held
+        assert len(dialled) <= 8
+
+
+async def test_a_refused_lock_raises_although_its_connection_stays_open(cluster: Cluster) -> None:
+    url = cluster.token("reader", "read")[1]
+    async with asyncio.timeout(20), starling.connect(url=url, timeout=30) as mesh:
+        with pytest.raises(starling.ScopeMissing):
+            await mesh.lease("forbidden").__aenter__()
+
+
 async def test_a_watch_outside_the_prefix_raises(cluster: Cluster) -> None:
     url = cluster.token("narrow", "write:price/")[1]
     async with asyncio.timeout(60), starling.connect(url=url) as mesh:
