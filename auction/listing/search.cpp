@@ -156,6 +156,12 @@ public:
     // I4
     void omit_finished() { tallies_[static_cast<std::size_t>(TaskState::done)].omit_some(); }
 
+    // I5
+    void note_lost_runner() {
+        for (const TaskState state : {TaskState::waiting, TaskState::open})
+            tallies_[static_cast<std::size_t>(state)].doubt_groups();
+    }
+
     // Whether the page, and the one match that shows that it has a successor, precede this place.
     [[nodiscard]] bool is_past(const ListPlace& place) const {
         return places_.size() > limit_ && *places_.rbegin() < place;
@@ -323,7 +329,9 @@ SearchResult Auctions::search(const SearchRequest& request, BootTime now) const 
         const TaskId& task = entry.record.id;
         if (run_here.contains(task) || custodian_.may_be_over(entry, now)) return;
         if (!entry.accepted && announcer_.stored().contains(task)) return;
-        scan.add(brief_at_custodian(entry, members_, now), entry);
+        const TaskBrief brief = brief_at_custodian(entry, members_, now);
+        if (brief.is_known && brief.state == TaskState::open) scan.note_lost_runner();
+        scan.add(brief, entry);
     };
     const auto& entries = custodian_.entries();
     if (request.newest || request.counts) {
@@ -342,6 +350,7 @@ SearchResult Auctions::search(const SearchRequest& request, BootTime now) const 
         const NodeId runner = dormant.epoch_of(row).granter;
         brief->state = TaskState::open;
         brief->is_known = members_.is_gone(runner, row.boot, now);  // I2
+        if (brief->is_known) scan.note_lost_runner();
         if (runner == members_.self() && !brief->is_known) brief.reset();
         return brief;
     };

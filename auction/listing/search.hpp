@@ -10,6 +10,8 @@
 //   I3  A search for dead letters also returns the tasks that were requeued or dropped, because a
 //       replica that missed this still has the dead letter.
 //   I4  A search leaves out archived tasks. Its counts are not exact if one of them may match.
+//   I5  A task that is being taken over is `waiting` at its new runner, and still `open` at some
+//       custodians. Its id makes it count once, and counts without ids are not exact meanwhile.
 //
 // Values: thread safe to read.
 #pragma once

@@ -33,7 +33,8 @@ void Tally::add(std::uint64_t mark, std::uint32_t group) {
 }
 
 PackedTally Tally::packed(std::size_t& groups_left) const {
-    PackedTally tally{{}, {}, lacks_marks_ || omits_, groups_.size() > groups_left || omits_};
+    const bool lacks_groups = groups_.size() > groups_left || omits_ || doubts_groups_;
+    PackedTally tally{{}, {}, lacks_marks_ || omits_, lacks_groups};
     for (const std::uint64_t mark : marks_) append_tally_word(tally.marks, mark);
     for (const auto& [group, count] : groups_) {
         if (groups_left == 0) break;

@@ -38,6 +38,9 @@ public:
     // Notes that there are further tasks, which neither the marks nor the groups cover.
     void omit_some() { omits_ = true; }
 
+    // Notes that another tally may have some of these tasks, which only their marks would show.
+    void doubt_groups() { doubts_groups_ = true; }
+
     // Packs at most `groups_left` groups, and subtracts their number from it.
     [[nodiscard]] PackedTally packed(std::size_t& groups_left) const;
 
@@ -46,6 +49,7 @@ private:
     std::map<std::uint32_t, std::uint32_t> groups_;
     bool lacks_marks_ = false;
     bool omits_ = false;
+    bool doubts_groups_ = false;
 };
 
 class TallySum {

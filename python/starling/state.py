@@ -9,6 +9,7 @@ from contextlib import nullcontext, suppress
 from datetime import UTC, datetime
 from typing import Any
 
+from .client.first_values import NEWEST_CHANGES
 from .client.state_fields import (
     changed_value,
     check_type,
@@ -284,7 +285,7 @@ class State(StateReads):
         record = await self.get(key)
         if record.version == version:
             return record
-        async for page in self._pages(path_of("history", key)):
+        async for page in self._pages(path_of("history", key), max=NEWEST_CHANGES):
             for item in page["items"]:
                 if item["version"] == version:
                     return None if item.get("value_gone") else Record.of({**item, "key": key})

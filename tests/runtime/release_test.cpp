@@ -1,4 +1,4 @@
-// The journal's thread releases the responses of a sleeping loop (driver_loop.hpp, I8).
+// The journal's thread releases the responses of a sleeping loop (I8 of DriverLoop).
 #include "base/rng.hpp"
 #include "node/calls/agreement.hpp"
 #include "runtime/driver/driver.hpp"

@@ -28,6 +28,14 @@ export class Encoded {
 /** A double such as `2.0`, which JavaScript would write as an integer. */
 class WholeDouble extends Encoded {}
 
+/** The bytes of strings that are not UTF-8, which are written back as strings. */
+const RAW_TEXTS = new WeakSet<object>();
+
+/** A map with a key that is not UTF-8, and so cannot be the key of an object. */
+class RawMap {
+  constructor(readonly entries: [string | Uint8Array, unknown][]) {}
+}
+
 /** How to write the objects that have these keys. The records of a list mostly share one. */
 interface Layout {
   keys: string[];
@@ -83,7 +91,11 @@ function encodeObject(value: object, depth: number, layouts: Layout[]): string {
   if (depth > DEPTH_MAX) throw new ValueTooDeep("a value is too deep, or contains itself");
   if (value instanceof Encoded) return value.text;
   if (isArrayBuffer(value)) return encode(new Uint8Array(value));
-  if (isUint8Array(value)) return `{"$base64":"${Buffer.from(value).toString("base64")}"}`;
+  if (value instanceof RawMap) return `{"$map":${encodeObject(value.entries, depth, layouts)}}`;
+  if (isUint8Array(value)) {
+    const form = RAW_TEXTS.has(value) ? "$base64-text" : "$base64";
+    return `{"${form}":"${Buffer.from(value).toString("base64")}"}`;
+  }
   if (Array.isArray(value) || (ArrayBuffer.isView(value) && Symbol.iterator in value)) {
     const items: string[] = [];
     for (const item of value as unknown[]) items.push(encodeValue(item, depth, layouts));
@@ -177,6 +189,12 @@ function revived(value: unknown, seen: { mayBeRounded?: boolean }): unknown {
   return keys.length === 1 ? valueOfForm(keys[0] as string, members) : value;
 }
 
+function rawText(bytes: Uint8Array): Uint8Array {
+  const copy = new Uint8Array(bytes);
+  RAW_TEXTS.add(copy);
+  return copy;
+}
+
 function valueOfForm(form: string, value: Fields): unknown {
   const content = value[form];
   switch (form) {
@@ -185,12 +203,16 @@ function valueOfForm(form: string, value: Fields): unknown {
     case WHOLE:
       return new WholeDouble(content as string);
     case "$base64":
-    case "$base64-text":
       return new Uint8Array(Buffer.from(content as string, "base64"));
+    case "$base64-text":
+      return rawText(Buffer.from(content as string, "base64"));
     case "$double":
       return Number(content);
-    case "$map":
-      return Object.fromEntries(content as [string, unknown][]);
+    case "$map": {
+      const entries = content as RawMap["entries"];
+      const hasRawKey = entries.some(([key]) => typeof key !== "string");
+      return hasRawKey ? new RawMap(entries) : Object.fromEntries(entries);
+    }
     default:
       return value;
   }
@@ -224,7 +246,9 @@ export function asStored(value: unknown): unknown {
 /** A deep copy of a stored value. Under Jest, structuredClone() would make it in another realm. */
 export function copyOf<T>(value: T): T {
   if (Array.isArray(value)) return value.map(copyOf) as T;
+  if (isUint8Array(value) && RAW_TEXTS.has(value)) return rawText(value) as T;
   if (isUint8Array(value)) return new Uint8Array(value) as T;
+  if (value instanceof RawMap) return new RawMap(copyOf(value.entries)) as T;
   if (!isPlain(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([key, x]) => [key, copyOf(x)])) as T;
 }

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runInNewContext } from "node:vm";
 import { NumberInexact, TextNotUtf8, ValueTooDeep } from "../src/index.js";
-import { decode, encode, Encoded, rewritten } from "../src/values.js";
+import { copyOf, decode, encode, Encoded, rewritten } from "../src/values.js";
 
 const FORMS = ["$base64", "$base64-text", "$double", "$map"];
 const KEYS = [...FORMS, "", "a", "b", "ab", "9", "10", "__proto__", "toJSON", '"', "\uffff", "🍵"];
@@ -131,4 +131,11 @@ test("a large double stays a number, and a whole one is written again as it was"
   assert.deepEqual(decode("[1e+18,9007199254740992.0,0.3333333333333333]"), [1e18, 2 ** 53, 1 / 3]);
   const page = '{"items":[{"key":"k","value":{"a":2.0,"b":[3.0]}}]}';
   assert.equal(encode(rewritten("k", { a: 2, b: [4] }, page)), '{"a":2.0,"b":[4]}');
+});
+
+test("strings and keys that are not UTF-8 are written back as they were", () => {
+  const raw = '{"$base64-text":"a/8="}';
+  const text = `{"map":{"$map":[[${raw},1],["ok",2]]},"text":${raw}}`;
+  assert.equal(encode(decode(text)), text);
+  assert.equal(encode(copyOf(decode(text))), text);
 });

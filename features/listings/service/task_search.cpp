@@ -195,6 +195,8 @@ TaskCounts TaskSearchService::counts_of(Search& search) {
     TaskCounts counts{.exact = !search.partial};
     const std::array by_state{&counts.waiting, &counts.open, &counts.awarded,  &counts.running,
                               &counts.done,    &counts.dead, &counts.cancelled};
+    search.sums[static_cast<std::size_t>(TaskState::open)].remove(
+        search.sums[static_cast<std::size_t>(TaskState::waiting)]);  // I5 of the search
     for (std::size_t i = 0; i < auction::tally_of_earlier_lives; ++i) {
         auction::TallySum& sum = search.sums[i];
         sum.remove(search.sums[auction::tally_of_earlier_lives]);

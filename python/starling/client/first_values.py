@@ -9,8 +9,9 @@ from ..records import Document
 from ..transport.wire import path_of
 
 CHANGES_READ = 4096  # of each key
+NEWEST_CHANGES = 32  # a page, for a search that mostly ends at its first changes
 
-Pages = Callable[[str], AsyncIterator[Document]]
+Pages = Callable[..., AsyncIterator[Document]]
 
 
 async def values_in_history(pages: Pages, keys: list[str], written: Document) -> list[Any] | None:
@@ -47,7 +48,7 @@ async def _changes_since(
     """The newest changes, back to one before the transaction, and whether the key has no others."""
     changes: list[Document] = []
     is_whole = False
-    async for page in pages(path_of("history", key)):
+    async for page in pages(path_of("history", key), max=NEWEST_CHANGES):
         changes += page["items"]
         is_whole = not page["more"] and not page["since_at"]
         if len(changes) >= CHANGES_READ or any((place_of(x) or 0) < 0 for x in page["items"]):

@@ -6,10 +6,10 @@ import asyncio
 import threading
 import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator
-from concurrent.futures import Future, wait
+from concurrent.futures import CancelledError
 from contextlib import nullcontext, suppress
 from contextvars import copy_context
-from typing import Any, TypeVar, cast
+from typing import Any, Generic, TypeVar, cast
 
 from ..errors import Error, Failed, Invalid
 from ..transport import forks
@@ -22,18 +22,58 @@ CLOSE_WITHIN = 5.0  # seconds; a coroutine that ignores its cancellation keeps t
 SIGNAL_WITHIN = 0.5  # seconds until the main thread handles a signal that did not wake it
 
 
+class _Job(Generic[T]):
+    """A call that another thread waits for. Its methods run in the loop.
+
+    Ctrl-C can interrupt the Python code of a Future or a Condition while that holds a lock, so
+    the waiting thread uses only a plain lock.
+    """
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, call: Coroutine[Any, Any, T]) -> None:
+        self._loop = loop
+        self._call = call
+        self.task: asyncio.Task[T] | None = None
+        self.has_ended = False
+        self.end = threading.Lock()
+        self.end.acquire()
+
+    def start(self) -> None:
+        self.task = self._loop.create_task(self._call)
+        self.task.add_done_callback(self._finish)
+
+    def cancel(self) -> None:
+        if self.task is not None:
+            self.task.cancel()
+        else:
+            self._call.close()
+            self._finish(None)
+
+    def _finish(self, task: asyncio.Task[T] | None) -> None:
+        if task is not None and not task.cancelled():
+            task.exception()  # an interrupted caller never reads it, which asyncio would log
+        self.has_ended = True
+        self.end.release()
+
+
 class LoopThread:
     """An event loop in a thread of its own."""
 
     def __init__(self) -> None:
         self._generation = forks.generation()
         self._is_ending = False
+        self._has_ended = False  # an interrupted Thread.is_alive() can mark a live thread as ended
         self._is_greenlet = gevent_loops.is_patched()
         self._loop = gevent_loops.new_loop() if self._is_greenlet else asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._live, daemon=True, name="starling")
         self._thread.start()
 
     def _live(self) -> None:
+        try:
+            self._serve()
+        finally:
+            self._has_ended = True
+
+    def _serve(self) -> None:
         with (
             gevent_loops.hidden_loop() if self._is_greenlet else nullcontext(),
             asyncio.Runner(loop_factory=lambda: self._loop) as runner,
@@ -54,7 +94,7 @@ class LoopThread:
 
     @property
     def is_open(self) -> bool:
-        return not self.is_inherited and not self._is_ending and self._thread.is_alive()
+        return not self.is_inherited and not self._is_ending and not self._has_ended
 
     def post(self, call: Callable[..., None], *arguments: Any) -> None:
         with suppress(RuntimeError):  # the loop was closed
@@ -99,25 +139,25 @@ class LoopThread:
                     "use the mesh in the child to get one of its own",
                 )
             raise if_closed or Failed("this mesh was closed", "connect again")
-        answer: Future[T] = Future()
-        jobs: list[asyncio.Task[T]] = []
-
-        def start() -> None:
-            jobs.append(self._loop.create_task(call))
-            jobs[0].add_done_callback(lambda job: _hand_over(job, answer))
-
-        self._loop.call_soon_threadsafe(start, context=copy_context())
+        job = _Job(self._loop, call)
         try:
-            # Python misses a signal that arrives just before a wait, or at another thread.
-            while threading.current_thread() is threading.main_thread() and not answer.done():
-                with suppress(TimeoutError):
-                    answer.exception(SIGNAL_WITHIN)
-            return answer.result()
+            self._loop.call_soon_threadsafe(job.start, context=copy_context())
+            self._wait_for(job)
         except BaseException:
-            if not answer.done():
-                self._loop.call_soon_threadsafe(lambda: jobs[0].cancel())
-                wait([answer])
+            self.post(job.cancel)
+            self._wait_for(job)
             raise
+        if job.task is None:
+            call.close()
+            raise if_closed or Failed("this mesh was closed", "connect again")
+        if job.task.cancelled():
+            raise CancelledError
+        return job.task.result()
+
+    def _wait_for(self, job: _Job[T]) -> None:
+        # Python misses a signal that arrives just before a wait, or at another thread.
+        while not (job.has_ended or self._has_ended):
+            job.end.acquire(timeout=SIGNAL_WITHIN)
 
     def close(self) -> None:
         if self.is_open:
@@ -133,16 +173,6 @@ async def _rest_of(call: Coroutine[Any, Any, T]) -> T:
 @types.coroutine
 def _continued(call: Any) -> Generator[Any, None, Any]:
     return (yield from call)
-
-
-def _hand_over(job: asyncio.Task[T], answer: Future[T]) -> None:
-    if job.cancelled():
-        answer.cancel()
-        answer.set_running_or_notify_cancel()  # wakes who waits
-    elif (error := job.exception()) is not None:
-        answer.set_exception(error)
-    else:
-        answer.set_result(job.result())
 
 
 def is_loop_running() -> bool:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
+import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -210,3 +212,29 @@ def test_a_write_without_an_id_follows_a_restart_of_the_node() -> None:
         private.restart(1)
         mesh.add("sum")
         assert mesh.get("sum").value == 2
+
+
+def test_interrupts_at_any_moment_leave_the_loop_usable() -> None:
+    program = """
+import random, signal, time, warnings
+from starling.client.loop_thread import LoopThread
+
+async def one():
+    return 1
+
+warnings.simplefilter("ignore")
+random.seed(1)
+thread = LoopThread()
+signal.signal(signal.SIGALRM, signal.default_int_handler)
+for _ in range(2000):
+    try:
+        signal.setitimer(signal.ITIMER_REAL, random.uniform(0.00002, 0.0004))
+        until = time.monotonic() + 0.1  # Python drops an interrupt that hits a finalizer
+        while time.monotonic() < until:
+            assert thread.run(one()) == 1
+        signal.setitimer(signal.ITIMER_REAL, 0)
+    except KeyboardInterrupt:
+        pass
+assert thread.run(one()) == 1
+"""
+    subprocess.run([sys.executable, "-c", program], check=True, timeout=4 * PATIENCE)

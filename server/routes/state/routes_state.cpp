@@ -20,7 +20,7 @@ namespace {
 constexpr std::string_view state_path = "/v1/state/";
 constexpr std::string_view history_path = "/v1/history/";
 constexpr std::uint64_t entries_page_max = 996;
-constexpr std::uint64_t changes_page_max = 32;
+constexpr std::uint64_t changes_page_max = limits::page_items;
 constexpr std::uint32_t watch_page = 64;                // keys that a watch asks for at a time
 constexpr auto ready_within = std::chrono::minutes{1};  // then a watch looks again
 

@@ -118,6 +118,27 @@ TEST_CASE("finished tasks are counted after a restart", "[node][listings]") {
     });
 }
 
+TEST_CASE("exact counts have a task once while it is taken over", "[node][listings]") {
+    const std::size_t count = GENERATE(300U, 1500U);
+    Village mesh(3);
+    for (std::size_t i = 0; i < 3; ++i)
+        REQUIRE(mesh.run_until([&] { return mesh.node(i).ready(); }));
+    for (std::size_t i = 0; i < count; ++i)
+        REQUIRE(mesh.ask<TaskInfo>(1, TaskOfferAsk{{.skill = "ship"}}).has_value());
+    mesh.run(5s);
+    mesh.kill(1);
+    mesh.start(1);
+    TaskCounts counts;
+    for (int round = 0; round < 60; ++round) {
+        mesh.run(round < 50 ? 5ms : 2s);
+        const auto page = mesh.ask<TaskPage>(0, TaskSearchAsk{{.counts = true}});
+        counts = page.value().counts.value_or(TaskCounts{});
+        if (counts.exact) REQUIRE(counts.total <= count);
+    }
+    CHECK(counts.exact);
+    CHECK(counts.total == count);
+}
+
 auction::PackedTally tally_of(std::uint64_t first, std::uint64_t end) {
     auction::Tally tally;
     for (std::uint64_t mark = first; mark < end; ++mark) tally.add(mark, 7);

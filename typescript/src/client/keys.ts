@@ -296,7 +296,8 @@ export class Keys {
     if (known && written.sequence === undefined) return known.value;
     const entry = await this.entry(key);
     if (entry?.version === written.version) return entry.value;
-    for await (const change of this.session.items<api.Change>(pathOf("history", key), {})) {
+    const changes = this.session.items<api.Change>(pathOf("history", key), { max: 32 });
+    for await (const change of changes) {
       if (change.version === written.version && !change.value_gone) return change.value;
     }
     return (known ?? entry)?.value;
