@@ -5,9 +5,8 @@
 //   clocks ────────────────────┴─> turn of NodeCore ───┴─> sends, answers: behind their gate
 //
 // Invariants:
-//   I1  NodeCore is touched by one thread at a time: the driver's, or the journal's while that one
-//       sleeps (driver_loop.hpp, I8). Elsewhere, "the driver's thread" stands for either.
-//   I2  The driver waits only for its poller and for I1: for no disk, name server or caller.
+//   I1  NodeCore is touched by the driver's thread alone, once open() returned.
+//   I2  The driver waits for nothing but its poller: no disk, no name server, no caller.
 //   I3  What a turn promises leaves after everything that was known then is durable.
 //   I4  A failed commit closes the node: nothing may be said that was not kept.  So does a stalled
 //       turn, and another process with this node's key.  The process goes on.

@@ -72,9 +72,8 @@ DriverLoop::DriverLoop(Parts parts, node::Setup setup)
     if (!read_failure_) read_failure_ = core_->must_stop();
     transport_->set_level(core_->level());
     watchdog_ = std::make_unique<Watchdog>(watching(parts));
-    journal_ = std::make_unique<JournalThread>(
-        std::move(parts.journal), [this](const Error& why) { end_by_itself(why); },
-        [this] { return release_in_sleep(); });
+    journal_ = std::make_unique<JournalThread>(std::move(parts.journal),
+                                               [this](const Error& why) { end_by_itself(why); });
     for (Poller* poller : {poller_.get(), &stall_poller_}) {
         poller->add(journal_->fd(), Interest::readable, nudge_);
         poller->add(calls_.fd(), Interest::readable, nudge_);
@@ -141,8 +140,7 @@ bool DriverLoop::waits_for_disk() {
     }
     refuse_calls();
     watchdog_->turned();
-    count_turn(Duration{0});
-    publish(now);
+    publish(now, Duration{0});
     return true;
 }
 
@@ -168,43 +166,14 @@ void DriverLoop::refuse_calls() {
 
 void DriverLoop::wait() {
     if (stall_.is_stalled()) return stall_poller_.wait(idle_max);
-    if (has_input()) return poller_->wait(Duration{0});
+    if (backlog_ == node::Backlog::left || transport_->busy() || !own_frames_.empty()) {
+        poller_->wait(Duration{0});
+        return;
+    }
     const BootTime now = read_clocks().boot_time;
     const auto wake = wake_at();
     const Duration pause = wake ? std::clamp(*wake - now, Duration{0}, idle_max) : idle_max;
-    if (turns_.empty() || awaits_commit()) return poller_->wait(pause);
-    const auto set_sleep = [this](std::optional<BootTime> until) {
-        const std::scoped_lock lock(sleep_mutex_);
-        sleeps_until_ = until;
-    };
-    set_sleep(now + pause);
-    poller_->wait(pause, [&] { set_sleep(std::nullopt); });
-}
-
-bool DriverLoop::has_input() const {
-    return backlog_ == node::Backlog::left || transport_->busy() || !own_frames_.empty();
-}
-
-// Calls may wait for the disk (take_calls), and so may a store that catches up (crdt/pace.hpp).
-// Any other part of the core that follows the disk has a deadline for that.
-bool DriverLoop::awaits_commit() const {
-    return !waiting_calls_.empty() || ahead_bytes_ > limits::bytes_ahead_of_disk;
-}
-
-// I8. It runs on the journal's thread, and saves a thread switch and a turn that would only pass
-// the responses on. Returns whether the loop may sleep on.
-//
-// The loop touches nothing between setting and clearing `sleeps_until_`, and does both under the
-// mutex, so that orders all accesses. No commit is missed: durable() has risen before this call,
-// which either releases its turns or returns false, and then the journal wakes the loop. A release
-// can make work for the loop, so the conditions of its sleep are tested again.
-bool DriverLoop::release_in_sleep() {
-    const std::scoped_lock lock(sleep_mutex_);
-    if (!sleeps_until_ || failed_) return false;
-    const Moment now = read_clocks();
-    release(now);
-    publish(now);
-    return !has_input() && wake_at().value_or(*sleeps_until_) >= *sleeps_until_;
+    poller_->wait(pause);
 }
 
 std::optional<BootTime> DriverLoop::wake_at() const {
@@ -262,8 +231,7 @@ void DriverLoop::turn() {
         return end_by_itself(values_deleted());
     release(now);
     watchdog_->turned();
-    count_turn(read_clocks().boot_time - now.boot_time);
-    publish(now);
+    publish(now, read_clocks().boot_time - now.boot_time);
 }
 
 node::Backlog DriverLoop::take_in(Moment now, Effects& out) {
@@ -343,7 +311,6 @@ void DriverLoop::tell_health(Moment now, Effects& out) {
     health.memory_allowed = watchdog_->memory_allowed();
     health.handed = handed_;
     health.durable = journal_->durable();
-    if (health.durable == handed_) ahead_bytes_ = 0;
     core_->on_health(health, out);
     const node::NodeCore::Memory memory = core_->memory();
     watchdog_->set_memory_low(memory.is_low);
@@ -366,9 +333,7 @@ void DriverLoop::carry_out(TurnStore::Turn turn, Moment now) {
     const bool promises = std::ranges::any_of(wanted.outgoing(), waits) ||
                           std::ranges::any_of(wanted.answers(), waits);
     if (!wanted.stored().empty()) {
-        const std::uint64_t bytes = stored_bytes_of(wanted);
-        watchdog_->on_handed(bytes);
-        ahead_bytes_ += bytes;
+        watchdog_->on_handed(stored_bytes_of(wanted));
         journal_->hand(wanted, ++handed_, promises);
     } else if (promises) {
         journal_->hurry();
@@ -463,18 +428,14 @@ void DriverLoop::give_way(Boot boot) {
     end_by_itself(why);
 }
 
-void DriverLoop::count_turn(Duration worked) {
+void DriverLoop::publish(Moment now, Duration worked) {
     last_turn_ = worked;
-    const std::scoped_lock lock(numbers_mutex_);
-    numbers_.last_turn = worked;
-    numbers_.longest_turn = std::max(numbers_.longest_turn, worked);
-    ++numbers_.turns;
-}
-
-void DriverLoop::publish(Moment now) {
     const std::scoped_lock lock(numbers_mutex_);
     const auto oldest = turns_.oldest();
     numbers_.oldest_batch = oldest ? now.boot_time - *oldest : Duration{0};
+    numbers_.last_turn = worked;
+    numbers_.longest_turn = std::max(numbers_.longest_turn, worked);
+    ++numbers_.turns;
     numbers_.batches = handed_;
     numbers_.batches_waiting = handed_ - journal_->durable();
     numbers_.calls_open = calls_.open();

@@ -14,8 +14,6 @@
 //       that waits for the disk leaves, and `on_failure` is told why, once, from any thread.
 //   I6  Every frame and call of a turn had arrived when the turn read the clock.
 //   I7  While the disk has stalled, the loop only refuses calls (node/core/stall_guard.hpp).
-//   I8  While the loop sleeps, the journal's thread may release turns in its place. The loop does
-//       not go on before that has ended, so only one thread at a time uses its state.
 //
 // Made by one thread, then run() by one other; the numbers, call queue and stop() by any.
 #pragma once
@@ -120,9 +118,6 @@ private:
     [[nodiscard]] bool waits_for_disk();
     void refuse_calls();
     void wait();
-    [[nodiscard]] bool has_input() const;
-    [[nodiscard]] bool awaits_commit() const;
-    [[nodiscard]] bool release_in_sleep();
     [[nodiscard]] std::optional<BootTime> wake_at() const;
     node::Backlog take_in(Moment now, Effects& out);
     node::Backlog take_calls(Moment now, Effects& out);
@@ -143,8 +138,7 @@ private:
     void return_memory();
     void give_way(Boot boot);
     [[nodiscard]] WatchdogOptions watching(const Parts& parts);
-    void count_turn(Duration worked);
-    void publish(Moment now);
+    void publish(Moment now, Duration worked);
 
     std::unique_ptr<Poller> poller_;
     std::unique_ptr<Transport> transport_;
@@ -167,8 +161,6 @@ private:
     std::atomic<unsigned> silent_rounds_{0};
     std::function<void(const Error& why)> on_failure_;
     OnSuperseded on_superseded_;
-    std::mutex sleep_mutex_;                  // I8
-    std::optional<BootTime> sleeps_until_;    // nothing: only the loop may release turns
     std::unique_ptr<JournalThread> journal_;  // these two use what stands above
     std::unique_ptr<Watchdog> watchdog_;
     Nudge nudge_;
@@ -178,7 +170,6 @@ private:
     std::deque<PostedCall> waiting_calls_;
     std::vector<Bytes> own_frames_;  // of this node to itself: the next turn takes them in
     std::uint64_t handed_ = 0;       // number of the last batch
-    std::uint64_t ahead_bytes_ = 0;  // handed over since the core last saw the disk up to date
     node::Backlog backlog_ = node::Backlog::drained;
     Duration last_turn_{};
     BootTime calm_at_{};  // when the memory was last not low

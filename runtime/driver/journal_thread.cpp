@@ -14,11 +14,9 @@ constexpr std::size_t lingering_max = 64;  // turns
 
 }  // namespace
 
-JournalThread::JournalThread(std::unique_ptr<journal::Journal> journal, OnFailure on_failure,
-                             OnIdle on_idle)
+JournalThread::JournalThread(std::unique_ptr<journal::Journal> journal, OnFailure on_failure)
     : journal_(std::move(journal)),
       on_failure_(std::move(on_failure)),
-      on_idle_(std::move(on_idle)),
       folding_(*journal_, fold_handlers()),
       thread_(start_thread("starling-disk", [this] { run(); })) {}
 
@@ -128,14 +126,8 @@ bool JournalThread::commit(const Work& work) {
     for (const Effects* turn : work.turns) tail_.follow(*turn);
     ++commits_;
     durable_.store(work.last, std::memory_order_release);  // I2: the turns are not touched below
-    const bool is_told = on_idle_ && work.fetches.empty() && is_idle() && on_idle_();
-    if (!is_told) wake_.ring();
+    wake_.ring();
     return true;
-}
-
-bool JournalThread::is_idle() {
-    const std::scoped_lock lock(mutex_);
-    return waiting_.empty();
 }
 
 void JournalThread::answer(std::vector<FetchOrder> fetches) {

@@ -45,12 +45,7 @@ public:
     // Called on one of the journal's threads.
     using OnFailure = std::function<void(const Error&)>;
 
-    // Called on this thread, without a lock, after a commit behind which no work waits. It returns
-    // true if it has acted on durable(), and fd() then does not become readable for that commit.
-    using OnIdle = std::function<bool()>;
-
-    JournalThread(std::unique_ptr<journal::Journal> journal, OnFailure on_failure,
-                  OnIdle on_idle = {});
+    JournalThread(std::unique_ptr<journal::Journal> journal, OnFailure on_failure);
     JournalThread(const JournalThread&) = delete;
     JournalThread& operator=(const JournalThread&) = delete;
     ~JournalThread();
@@ -110,7 +105,6 @@ private:
     [[nodiscard]] FoldThread::Handlers fold_handlers();
     [[nodiscard]] bool may_linger() const;
     [[nodiscard]] std::optional<Work> await_work();
-    [[nodiscard]] bool is_idle();
     void begin_work();
     void end_work();
     void run();
@@ -120,7 +114,6 @@ private:
 
     std::unique_ptr<journal::Journal> journal_;
     OnFailure on_failure_;
-    OnIdle on_idle_;
     EventTail tail_;
     Wake wake_;
     std::atomic<std::uint64_t> durable_{0};

@@ -41,12 +41,11 @@ void Poller::remove(int fd) {
     STARLING_ASSERT(epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, fd, nullptr) == 0);  // I2
 }
 
-void Poller::wait(std::optional<Duration> timeout, const std::function<void()>& on_woken) {
+void Poller::wait(std::optional<Duration> timeout) {
     std::array<epoll_event, events_per_wait> events;
     const int count =
         epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), wait_ms(timeout));
     STARLING_ASSERT(count >= 0 || errno == EINTR);
-    if (on_woken) on_woken();
     for (int i = 0; i < count; ++i) {
         const std::uint64_t token = events[static_cast<std::size_t>(i)].data.u64;
         const auto entry = entries_.find(static_cast<int>(token & 0xFFFFFFFFU));

@@ -12,7 +12,6 @@
 #include "runtime/os/descriptor.hpp"
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
 
@@ -39,9 +38,7 @@ public:
     void remove(int fd);
 
     // Returns when something was ready or the time is over; nothing means wait for ever.
-    // `on_woken`, unless empty, is called before any watcher. Until it returns, another thread may
-    // add and remove descriptors, if `on_woken` synchronizes with that thread.
-    void wait(std::optional<Duration> timeout, const std::function<void()>& on_woken = {});
+    void wait(std::optional<Duration> timeout);
 
 private:
     struct Entry {

@@ -11,4 +11,4 @@ starling_test(io PROGRAM runtime_test LABELS io SOURCES
   trace_log_test.cpp
   watchdog_test.cpp)
 starling_test(driver PROGRAM runtime_test LABELS io
-  SOURCES driver_test.cpp release_test.cpp)
+  SOURCES driver_test.cpp)
