@@ -249,6 +249,7 @@ class Starling(System):
             if name not in self.prepared:
                 self.ask("helper", "prepare", name)
                 self.prepared.add(name)
+                self.settle(1, 10)  # so that later work on this data counts for no cell
 
     def reader(self, interface: str) -> str:
         return "helper"
