@@ -61,19 +61,12 @@ class LoopThread:
     def __init__(self) -> None:
         self._generation = forks.generation()
         self._is_ending = False
-        self._has_ended = False  # an interrupted Thread.is_alive() can mark a live thread as ended
         self._is_greenlet = gevent_loops.is_patched()
         self._loop = gevent_loops.new_loop() if self._is_greenlet else asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._live, daemon=True, name="starling")
         self._thread.start()
 
     def _live(self) -> None:
-        try:
-            self._serve()
-        finally:
-            self._has_ended = True
-
-    def _serve(self) -> None:
         with (
             gevent_loops.hidden_loop() if self._is_greenlet else nullcontext(),
             asyncio.Runner(loop_factory=lambda: self._loop) as runner,
@@ -94,7 +87,8 @@ class LoopThread:
 
     @property
     def is_open(self) -> bool:
-        return not self.is_inherited and not self._is_ending and not self._has_ended
+        # An interrupted Thread.is_alive() can mark a live thread as ended, so this asks the loop.
+        return not self.is_inherited and not self._is_ending and not self._loop.is_closed()
 
     def post(self, call: Callable[..., None], *arguments: Any) -> None:
         with suppress(RuntimeError):  # the loop was closed
@@ -156,7 +150,7 @@ class LoopThread:
 
     def _wait_for(self, job: _Job[T]) -> None:
         # Python misses a signal that arrives just before a wait, or at another thread.
-        while not (job.has_ended or self._has_ended):
+        while not (job.has_ended or self._loop.is_closed()):
             job.end.acquire(timeout=SIGNAL_WITHIN)
 
     def close(self) -> None:
