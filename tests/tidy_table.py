@@ -93,7 +93,7 @@ FOLDER_BUDGETS = {
     "console": 13_600, "crdt": 12_800, "docs": 41_000, "examples": 2_500, "features": 29_000,
     "gossip": 7_700, "include": 10_000, "journal": 4_100, "node": 82_500, "packaging": 200,
     "python": 77_900, "quorum": 11_100, "runtime": 23_500, "scripts": 6_500, "server": 23_400,
-    "sim": 39_500, "tests": 116_900, "typescript": 27_500,
+    "sim": 39_500, "tests": 117_000, "typescript": 27_500,
 }
 README_FOLDERS = [
     "base", "crdt", "gossip", "quorum", "auction", "node", "features", "runtime", "server", "cli",

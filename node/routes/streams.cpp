@@ -132,7 +132,8 @@ std::optional<Segment> SendStream::next(BootTime now) {
     const bool is_awaited = std::exchange(must_ask_, false) || awaited_ > sent_;
     Segment segment{{}, 0, round_, sent_, is_awaited, copy_of(view(sent_, size))};
     sent_ += size;
-    if (is_awaited && size > 0 && !timed_) timed_ = {sent_, now};
+    if (is_awaited && sent_ > ever_sent_ && !timed_) timed_ = {sent_, now};  // I5
+    ever_sent_ = std::max(ever_sent_, sent_);
     if (!ask_at_ && awaited_ > confirmed_) ask_at_ = now + patience();
     return segment;
 }

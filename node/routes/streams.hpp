@@ -10,6 +10,8 @@
 //   I3  A frame that nobody awaits, such as a heartbeat, causes no packet in the other direction.
 //   I4  A long frame is in a lane only once until it is confirmed, because its sender's timer may
 //       be faster than the path.
+//   I5  Only bytes that are sent for the first time are timed. An earlier copy may be what gets
+//       confirmed, and one sample that is too short would keep the window at its minimum.
 //
 // Not thread safe.
 #pragma once
@@ -71,6 +73,7 @@ private:
     Bytes buffer_;  // its last byte is the one before `end_`
     std::uint64_t confirmed_ = 0;
     std::uint64_t sent_ = 0;
+    std::uint64_t ever_sent_ = 0;  // it does not go back after a loss
     std::uint64_t awaited_ = 0;
     std::uint64_t end_ = 0;
     std::vector<std::pair<std::uint64_t, std::size_t>> long_frames_;  // offset and size

@@ -78,6 +78,22 @@ TEST_CASE("the acknowledgement of a replica overtakes the payload of a task", "[
     CHECK(std::ranges::count(received, Kind::record, &RouteWorld::Message::kind) == 0);
 }
 
+TEST_CASE("the confirmation of an earlier copy is no sample of the round trip", "[routes]") {
+    routes::SendStream stream;
+    const BootTime start{1s};
+    stream.on_path(130ms, start);
+    stream.push(Bytes(8), Bytes(100), true);
+    const routes::Segment first = stream.next(start).value();
+    REQUIRE_FALSE(stream.on_confirmation({{}, 0, 0, first.round}, start + 130ms));
+    REQUIRE(stream.next(start + 130ms).has_value());
+    REQUIRE(stream.on_confirmation({{}, 0, first.bytes.size(), 0}, start + 139ms));
+    CHECK(stream.least_round_trip() == Duration{});
+    stream.push(Bytes(8), Bytes(100), true);
+    REQUIRE(stream.next(start + 1s).has_value());
+    REQUIRE(stream.on_confirmation({{}, 0, 2 * first.bytes.size(), 0}, start + 1130ms));
+    CHECK(stream.least_round_trip() == 130ms);
+}
+
 TEST_CASE("a routed stream queues no more when its path is set again", "[routes]") {
     const auto most_queued = [](bool sets_path) {
         routes::SendStream stream;
