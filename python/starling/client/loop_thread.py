@@ -23,7 +23,7 @@ SIGNAL_WITHIN = 0.5  # seconds until the main thread handles a signal that did n
 
 
 class _Job(Generic[T]):
-    """A call that another thread waits for. Its methods run in the loop.
+    """A call that another thread waits for. Only wait() runs in that thread.
 
     Ctrl-C can interrupt the Python code of a Future or a Condition while that holds a lock, so
     the waiting thread uses only a plain lock.
@@ -33,9 +33,14 @@ class _Job(Generic[T]):
         self._loop = loop
         self._call = call
         self.task: asyncio.Task[T] | None = None
-        self.has_ended = False
-        self.end = threading.Lock()
-        self.end.acquire()
+        self._has_ended = False
+        self._end_lock = threading.Lock()
+        self._end_lock.acquire()
+
+    def wait(self) -> None:
+        # Python misses a signal that arrives just before a wait, or at another thread.
+        while not (self._has_ended or self._loop.is_closed()):
+            self._end_lock.acquire(timeout=SIGNAL_WITHIN)
 
     def start(self) -> None:
         self.task = self._loop.create_task(self._call)
@@ -51,8 +56,8 @@ class _Job(Generic[T]):
     def _finish(self, task: asyncio.Task[T] | None) -> None:
         if task is not None and not task.cancelled():
             task.exception()  # an interrupted caller never reads it, which asyncio would log
-        self.has_ended = True
-        self.end.release()
+        self._has_ended = True
+        self._end_lock.release()
 
 
 class LoopThread:
@@ -136,10 +141,10 @@ class LoopThread:
         job = _Job(self._loop, call)
         try:
             self._loop.call_soon_threadsafe(job.start, context=copy_context())
-            self._wait_for(job)
+            job.wait()
         except BaseException:
             self.post(job.cancel)
-            self._wait_for(job)
+            job.wait()
             raise
         if job.task is None:
             call.close()
@@ -147,11 +152,6 @@ class LoopThread:
         if job.task.cancelled():
             raise CancelledError
         return job.task.result()
-
-    def _wait_for(self, job: _Job[T]) -> None:
-        # Python misses a signal that arrives just before a wait, or at another thread.
-        while not (job.has_ended or self._loop.is_closed()):
-            job.end.acquire(timeout=SIGNAL_WITHIN)
 
     def close(self) -> None:
         if self.is_open:
