@@ -400,8 +400,11 @@ std::size_t CallHistory::last_outcome(const CallRecord& call) const {
 }
 
 const auction::LogEntry* CallHistory::result_of(const CallRecord& call) const {
-    const bool counts = call.result != nullptr && (counts_in_life(*call.result, life_) ||
-                                                   ends_with(call, ChoiceKind::failed));
+    // The late result of a stopped step is no failure, so a later failure must not bring it back.
+    const bool is_failed_wait =
+        call.kind != TaskStepKind::step && ends_with(call, ChoiceKind::failed);
+    const bool counts =
+        call.result != nullptr && (counts_in_life(*call.result, life_) || is_failed_wait);
     return counts && !blocks_.is_interrupted(*call.result, life_) ? call.result : nullptr;
 }
 

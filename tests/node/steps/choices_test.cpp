@@ -1,4 +1,5 @@
 // The choices of a run: what later runs get, what a failure strikes, and requeues from a step.
+#include "node/services/tasks/call_history.hpp"
 #include "tests/node/step_mesh.hpp"
 
 #include <catch2/catch.hpp>
@@ -313,6 +314,18 @@ TEST_CASE("a wait can discard an unfit event only after a requeue", "[choices]")
     CHECK(values_of(mesh.send("?e", wait).steps) == R"({"e":2})");
     mesh.hand_over();
     CHECK(mesh.send("=e", {TaskWait::event("more", {"paid"})}).steps.empty());
+}
+
+TEST_CASE("a late result stays void when its step fails after a requeue", "[choices]") {
+    const TaskChoice began{.number = 0, .how = ChoiceKind::began, .name = "a"};
+    const TaskChoice failed{.number = 1, .how = ChoiceKind::failed, .name = "a"};
+    const auction::LogEntries log{auction::LoggedChoices{.choices = {began}}.entry(0),
+                                  {.name = "a", .value = value_bytes(Value(1)), .only_life = 0},
+                                  auction::LoggedChoices{.life = 1, .choices = {failed}}.entry(0)};
+    const CallHistory before({log.data(), 2}, 0);
+    CHECK(before.result_of(*before.find("a")) != nullptr);
+    const CallHistory after(log, 1);
+    CHECK(after.result_of(*after.find("a")) == nullptr);
 }
 
 TEST_CASE("a requeue from a step forgets the later calls, and changes their keys", "[choices]") {
