@@ -207,7 +207,7 @@ private:
     }
 
     [[nodiscard]] std::string_view key_of(const Member& member) const {
-        return text_of(ByteView(bytes_).subspan(member.key, member.value - member.key));
+        return starling::text_of(ByteView(bytes_).subspan(member.key, member.value - member.key));
     }
 
     // A key that appears twice stays, and canonical_extent() refuses it.

@@ -54,7 +54,8 @@ private:
         for (std::uint64_t index = 0; index < outer.number; ++index) {
             if (index > 0) *out++ = ',';
             if (out > buffer_.data() + flushed_bytes) out = flush(out);
-            if (is_map) out = key(text_of(take_encoded_item(rest_).contents), outer.number, out);
+            if (is_map)
+                out = key(starling::text_of(take_encoded_item(rest_).contents), outer.number, out);
             if (out != nullptr) out = value(take_encoded_item(rest_), out);
             if (out == nullptr) return nullptr;
         }
@@ -80,9 +81,10 @@ private:
         if (item.shape == Shape::uint || item.shape == Shape::sint)
             return std::to_chars(out, out + digits_max, static_cast<std::int64_t>(item.number)).ptr;
         const bool is_text = item.shape == Shape::text;
-        if (char* end = is_text ? plain_string(text_of(item.contents), out) : nullptr) return end;
+        if (char* end = is_text ? plain_string(starling::text_of(item.contents), out) : nullptr)
+            return end;
         out = flush(out);
-        is_text ? append_json_string(text_, text_of(item.contents))
+        is_text ? append_json_string(text_, starling::text_of(item.contents))
                 : append_json(text_, scalar_value(item));
         return out;
     }
