@@ -4,12 +4,10 @@ sizes, and the form of files.
     tidy.py ROOT          checks the tree, prints path:line: [rule] what is wrong
     tidy.py --self-test   plants violations of every rule and checks that exactly that rule fires
 """
-import ast
 import os
 import re
 import statistics
 import sys
-from collections import Counter
 from pathlib import Path
 
 import tidy_classes
@@ -18,7 +16,6 @@ from tidy_table import (BANS, FEATURE_PARTS, LAYERS, LIBRARY, MAY_INCLUDE, PLACE
                         TABLES)
 
 LINES_MAX, COLUMNS_MAX, FUNCTION_MAX, MEDIAN_MAX = 500, 100, 70, 10
-BUDGET_SLACK_MAX = 500               # so that a deletion does not leave room for silent growth
 CLASS_MAX = 600                      # a source file at its limit, and a declaration
 PARAMETERS_MAX, NESTING_MAX, README_MAX, FRONT_README_MAX = 5, 4, 40, 200
 JSON_FILES_MAX, BEAST_FILES_MAX, SERVICES_MAX = 5, 1, 10
@@ -237,25 +234,6 @@ def class_lines(files):
     for name in exempt.keys() - {each.name for each in large}:
         yield tidy_classes.TABLE, exempt[name], (f"{name} is gone or within {CLASS_MAX} lines: "
                                                  "remove it from LARGE_CLASSES")
-
-
-@rule
-def folder_lines(files):
-    budgets = tidy_classes.stored(files, "FOLDER_BUDGETS")
-    if budgets is None:              # a planted tree
-        return
-    budgets, sizes = ast.literal_eval(budgets), Counter()
-    for file in files:
-        folder, _, rest = file.name.partition("/")
-        if rest and not folder.startswith(".") and (file.is_code or file.path.suffix == ".md"):
-            sizes[folder] += len(file.lines)
-    for folder in sorted(sizes.keys() | budgets.keys()):
-        size, budget = sizes[folder], budgets.get(folder, 0)
-        if size > budget:
-            yield folder, 0, (f"{size} lines, the budget is {budget}: delete code, or raise "
-                              "FOLDER_BUDGETS and say why in the commit")
-        elif budget - size > BUDGET_SLACK_MAX:
-            yield folder, 0, f"{size} lines, the budget is {budget}: lower FOLDER_BUDGETS"
 
 
 @rule

@@ -113,15 +113,10 @@ def classes(files):
     return cpp_classes([file for file in files if file.is_cpp]) + python_classes(python)
 
 
-def stored(files, name):
-    """A constant in TABLE of the tree that is checked, so that a planted tree can have its own."""
+def exempt(files):
+    """LARGE_CLASSES of the tree that is checked, so that a planted tree can have its own."""
     for table in (file for file in files if file.name == TABLE):
         for node in ast.parse(table.text).body:
-            if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == name:
-                return node.value
-    return None
-
-
-def exempt(files):
-    names = stored(files, "LARGE_CLASSES")
-    return {each.value: each.lineno for each in names.elts} if names else {}
+            if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "LARGE_CLASSES":
+                return {each.value: each.lineno for each in node.value.elts}
+    return {}

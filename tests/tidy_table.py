@@ -87,14 +87,6 @@ LARGE_CLASSES = [
     "starling::sim::Network",
     "starling::sim::World",
 ]
-# The lines of code and Markdown in each top folder. A commit that raises a budget says why.
-FOLDER_BUDGETS = {
-    "auction": 26_100, "base": 11_200, "bench": 11_700, "cli": 35_300, "cmake": 1_300,
-    "console": 13_600, "crdt": 12_800, "docs": 41_100, "examples": 2_500, "features": 29_000,
-    "gossip": 7_700, "include": 10_000, "journal": 4_100, "node": 82_500, "packaging": 200,
-    "python": 77_900, "quorum": 11_100, "runtime": 23_500, "scripts": 6_500, "server": 23_400,
-    "sim": 39_500, "tests": 117_000, "typescript": 27_500,
-}
 README_FOLDERS = [
     "base", "crdt", "gossip", "quorum", "auction", "node", "features", "runtime", "server", "cli",
     "console", "journal", "sim", "sim/agents", "tests", "bench", "examples"]

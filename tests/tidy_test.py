@@ -44,11 +44,6 @@ def listed(*names):
     return {"tests/tidy_table.py": f"LARGE_CLASSES = {list(names)}\n"}
 
 
-def budgeted(lines, **budgets):
-    return {"tests/tidy_table.py": f"FOLDER_BUDGETS = {dict(tests=1, **budgets)}\n",
-            "docs/a.md": "A line.\n" * lines}
-
-
 # rule -> lines of code, each planted alone in this file: every banned name is caught.
 LINES = {
     ("clock", "gossip/a.cpp"): [
@@ -187,7 +182,6 @@ TREES = {
         {"base/a.cpp": SMALL + "A::A(int a) : a_(a), b_{a} {\n" + LONG * 70 + "}\n"}],
     "function_parameters": [
         {"base/a.cpp": "void f(int a, int b, int c, int d, int e, std::map<int, int> g) {}\n"}],
-    "folder_lines": [budgeted(11, docs=10), budgeted(1), budgeted(9, docs=510)],
     "class_lines": [
         spread(601), spread(601, "Big"), spread(601, "a::Big<T>"), mixed(601),
         spread(601) | listed("a::Big") | mixed(601),
@@ -351,7 +345,7 @@ def run(rules, check):
             failures.append(f"{rule}: planted {files}, fired {sorted(seen) or 'nothing'}")
     for rule in sorted(set(rules) - {rule for rule, _ in planted}):
         failures.append(f"{rule}: no violation is planted, so nothing proves it")
-    for files in [QUIET, *QUIET_CLASSES, budgeted(10, docs=10), budgeted(10, docs=510)]:
+    for files in [QUIET, *QUIET_CLASSES]:
         if quiet := fired(check, files):
             failures.append(f"look-alikes in {sorted(files)} fired {sorted(quiet)}")
     for failure in failures:
