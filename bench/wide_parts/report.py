@@ -8,18 +8,18 @@ from .catalogue import CELLS, FLAT, OURS, PEERS, READS, Cell
 from .growth import ROWS
 from .servers import Cost, Setup
 
-# The highest CPU time, relative to release 346b8df2.
+RELEASE_GOAL = 1.1  # the highest CPU time, relative to release ac2cbd52
+# It applies to the longer suspended task, and to this figure of each of these cells.
 CELL_GOALS = {
-    "py get doc": ("nodes", 0.4),
-    "py set doc": ("nodes", 0.4),
-    "py ls many": ("nodes", 0.4),
-    "py update doc": ("client", 0.5),
-    "py 10-steps doc": ("client", 0.5),
-    "ts ls many": ("client", 0.4),
-    "ts get doc+fractions": ("client", 0.4),
-    "sync get small": ("client", 0.5),
+    "py get doc": "nodes",
+    "py set doc": "nodes",
+    "py ls many": "nodes",
+    "py update doc": "client",
+    "py 10-steps doc": "client",
+    "ts ls many": "client",
+    "ts get doc+fractions": "client",
+    "sync get small": "client",
 }
-SUSPENDED_GOAL = 0.5  # of the longer task, relative to that release
 GROWTH_GOAL = 1.5  # for each item at ten times the size
 BACKLOG, BACKLOG_GOAL = 30_000, 2.0  # idle nodes with that many waiting tasks, relative to none
 
@@ -130,14 +130,14 @@ def print_growth(title: str, results: Results, setup: Setup) -> None:
 
 
 def goals(own: Results, other: Results, setup: Setup) -> Iterator[tuple[str, float, float | None]]:
-    for name, (figure, goal) in CELL_GOALS.items():
+    for name, figure in CELL_GOALS.items():
         measured = ratio(own.cells.get(name), other.cells.get(name), figure)
-        yield f"{name}: the {figure}, relative to the other version", goal, measured
+        yield f"{name}: the {figure}, relative to the other version", RELEASE_GOAL, measured
     for name, row in ROWS.items():
         usual, large = (own.growth.get((name, size)) for size in row.sizes)
         if name == "suspended":
             measured = ratio(large, other.growth.get((name, row.sizes[1])), row.figure)
-            yield f"{row.title}, relative to the other version", SUSPENDED_GOAL, measured
+            yield f"{row.title}, relative to the other version", RELEASE_GOAL, measured
         else:
             sizes = " relative to ".join(f"{setup.scaled(size):,}" for size in reversed(row.sizes))
             yield f"{row.title}, {sizes}", GROWTH_GOAL, ratio(large, usual, row.figure)

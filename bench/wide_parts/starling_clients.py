@@ -1,6 +1,6 @@
 """The clients py, sync and tls, and the helper, which stores what the cells read and is a worker.
 
-They use only what the package of release 0.3.0 has too.
+They use only what the package of release 0.4.0 has too.
 """
 
 import asyncio

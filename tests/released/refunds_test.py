@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""A mesh of 346b8df2 upgrades while that release's workers run refunds under kills.
+"""A mesh of ac2cbd52 upgrades while that release's workers run refunds under kills.
 
-    scripts/release/released 346b8df2
+    scripts/release/released ac2cbd52
     python3 tests/released/refunds_test.py [--refunds N] [--seed N]
 
 Today's workers then take over a refund at every point of the pipeline, and the books must be exact
-(tests/replay/refunds.py). This process uses the released package too, because it serves a skill.
+(tests/replay/refunds.py). They need no acceptance while the pipeline's code is that of the release.
+This process uses the released package too, because it serves a skill.
 STARLING_PROGRAM names the new program, else it is the release build.
 """
 import argparse
@@ -18,7 +19,7 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-RELEASE = ROOT / "build/released-346b8df2"
+RELEASE = ROOT / "build/released-ac2cbd52"
 sys.dont_write_bytecode = True
 sys.path[:0] = map(str, (RELEASE / "source/python", ROOT / "tests/replay", ROOT / "tests/support"))
 
@@ -77,7 +78,7 @@ async def upgrade(shop, count):
         shop.kill_workers()
     print(await refunds.kill_at_random(shop, count), flush=True)
     finished = await asyncio.to_thread(mesh.run, "upgrade", "finish", "--json")
-    assert json.loads(finished.stdout)["level"] == 16, finished
+    assert json.loads(finished.stdout)["level"] == 17, finished
     shop.kill_workers()
     print(await refunds.kill_at_random(shop, count), flush=True)
     shop.kill_workers()
