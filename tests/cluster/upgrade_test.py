@@ -24,7 +24,7 @@ from starling import UpgradeBlocked, UpgradeNeeded, connect_sync
 
 NEXT = sys.argv.pop(1)
 NOT_PERMITTED = 8
-LOWEST_LEVEL = 15
+LOWEST_LEVEL = 16
 
 
 def next_release() -> AbstractContextManager[Any]:

@@ -8,7 +8,7 @@
 namespace starling {
 
 Levels release_levels() {
-    constexpr std::uint8_t next = level_16 + 1;
+    constexpr std::uint8_t next = level_17 + 1;
     static constexpr std::array calls{GatedCall{node::MarkAddAsk::call.number, next}};
     return {.min = protocol, .max = next, .calls = calls};
 }
