@@ -28,8 +28,9 @@ CODE = CPP | {".py", ".cmake", ".in", ".ts", ".tsx"}
 # A path as texts name it, or the bare name of a page or source; not one with a gap to fill in.
 MENTION = re.compile(r"(?<![\w./<{*$~-])(?:\.\./)*([A-Za-z0-9][\w-]*(?:/[\w.-]+)*/[\w.-]*\w|"
                      r"[A-Za-z0-9][\w-]*\.(?:md|hpp|cpp|py))(?![\w/*<{-])")
-SKIPPED = re.compile(r"(?:^|/)(?:\.git|\.cache|\.starling|__pycache__|node_modules|dist|build[^/]*)"
-                     r"(?:/|$)|\.d\.ts$")
+# What tools write. The README has its reader create the virtual environment `agents`.
+SKIPPED = re.compile(r"(?:^|/)(?:\.git|\.cache|\.starling|__pycache__|node_modules|dist|build)/"
+                     r"|^(?:agents|build-[^/]*)/|^\.git$|\.d\.ts$")
 INCLUDE = re.compile(r"^\s*#\s*include\s*([<\"])([^>\"]+)[>\"]", re.MULTILINE)
 
 
@@ -81,7 +82,8 @@ def line_of(text, position):
 def paths_in(root):
     """Does not enter the skipped folders, which hold far more files than the sources."""
     for folder, folders, names in os.walk(root):
-        folders[:] = [name for name in folders if not SKIPPED.search(name)]
+        here = Path(folder).relative_to(root)
+        folders[:] = [name for name in folders if not SKIPPED.search(f"{here / name}/")]
         yield from (Path(folder, name) for name in names)
 
 
@@ -390,7 +392,7 @@ def missing_file(files):
             name = match[1]
             is_file = re.search(r"\.(?:md|hpp|cpp|py)$", name)
             is_example = re.search(r"[A-Z]{2}", name) and not name.endswith(".md")
-            if (name not in known and not is_example and not name.startswith("build")
+            if (name not in known and not is_example and not SKIPPED.search(name)
                     and (is_file or (root / name.split("/")[0]).is_dir())
                     and not (root / name).exists() and not (file.path.parent / name).exists()):
                 yield file.name, line_of(text, match.start()), f"there is no {name}"

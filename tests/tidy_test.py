@@ -7,6 +7,7 @@ import tidy_source
 
 HEADER = "// A thing.\n#pragma once\n"
 LONG = "    step();\n"
+WIDE = "// " + "a" * 98 + "\n"
 
 
 def function(lines, name="walk"):
@@ -175,7 +176,9 @@ TREES = {
         {f"server/http/b{i}.cpp": "#include <boost/beast/http.hpp>\n" for i in range(2)},
         {"server/http/b.hpp": HEADER + "#include <boost/beast/http.hpp>\n"}],
     "file_lines": [{"base/a.cpp": "int a;\n" * 501}, {"tests/a.py": "a = 1\n" * 501}],
-    "columns": [{"base/a.cpp": "// " + "a" * 98 + "\n"}, {"scripts/a": "#!/bin/sh\n#" + "a" * 100}],
+    "columns": [{"base/a.cpp": WIDE}, {"scripts/a": "#!/bin/sh\n#" + "a" * 100},
+                {"node/services/builds/a.cpp": WIDE}, {"node/calls/builds.cpp": WIDE},
+                {"scripts/build": "#!/bin/sh\n" + WIDE}],
     "function_lines": [
         {"base/a.cpp": SMALL + function(71)},
         {"base/a.hpp": HEADER + SMALL + "struct A {\n" + function(71) + "};\n"},
@@ -201,6 +204,7 @@ TREES = {
         {"base/a.hpp": HEADER + "//   I1  It is bounded. I2  It has an order.\n"},
         {"base/a.cpp": "// I1 it is bounded        I2 it has an order\n"}],
     "missing_file": [
+        {"docs/a.md": "See builds/gone.hpp.\n"},
         {"docs/a.md": "See docs/GONE.md.\n"}, {"docs/a.md": "See [it](gone.md).\n"},
         {"base/README.md": "- `gone.hpp`: a thing\n"}, {"base/README.md": "- `base/gone`\n"},
         {"base/a.cpp": "int a;  // as node/gone.hpp says\n"},
@@ -219,7 +223,8 @@ TREES = {
 }
 
 QUIET = {
-    ".starling/report.py": "x" * 200 + "\n",
+    **{f"{folder}/report.py": WIDE
+       for folder in (".starling", "agents", "build", "build-debug", "typescript/build")},
     "base/a.hpp": HEADER + """
 #include "base/b.hpp"
 #include <starling/value.hpp>

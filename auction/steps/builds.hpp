@@ -79,7 +79,7 @@ struct Acceptances {
     STARLING_FIELDS(skill, number, entries)
 };
 
-// LoggedChoices::declared. Each adds to those before it. Lists have names, unless they say patterns.
+// LoggedChoices::declared. Each adds to those before it. Lists have names unless they say patterns.
 struct Declared {
     std::uint64_t accepted = 0;  // the acceptances up to this number are in the log
     std::vector<CallAlias> aliases{};
