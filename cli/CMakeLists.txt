@@ -1,8 +1,5 @@
-# main.cpp belongs to the program; the rest is shared with the tests.
-target_sources(starling_cli PRIVATE
-  acp/command.cpp
-  acp/lenient_json.cpp
-  acp/turn.cpp
+# main.cpp and left_out.cpp belong to the programs; the rest is shared with the tests.
+target_sources(starling_cli_core PRIVATE
   api_port.cpp
   arguments.cpp
   bid_texts.cpp
@@ -12,7 +9,6 @@ target_sources(starling_cli PRIVATE
   client/retry_options.cpp
   client/follow.cpp
   client/node_names.cpp
-  client/node_release.cpp
   client/remote.cpp
   client/values.cpp
   commands.cpp
@@ -56,14 +52,6 @@ target_sources(starling_cli PRIVATE
   commands/wait.cpp
   commands/watches.cpp
   config_file.cpp
-  demo/demo.cpp
-  demo/mesh_process.cpp
-  demo/orders.cpp
-  demo/selling.cpp
-  demo/shipping.cpp
-  demo/stage.cpp
-  demo/story_agent.cpp
-  demo/support.cpp
   console/command.cpp
   console/gateway.cpp
   console/relay.cpp
@@ -100,10 +88,6 @@ target_sources(starling_cli PRIVATE
   help/man.cpp
   help/screens.cpp
   init_process.cpp
-  load/bench.cpp
-  load/bench_client.cpp
-  load/bench_history.cpp
-  load/bench_run.cpp
   load/freshness.cpp
   load/kills.cpp
   load/ledger.cpp
@@ -116,16 +100,60 @@ target_sources(starling_cli PRIVATE
   load/summary.cpp
   load/work.cpp
   local_nodes.cpp
+  member_texts.cpp
+  option_rules.cpp
+  option_values.cpp
+  signals.cpp
+  systemd_notifier.cpp
+  socket_group.cpp
+  standard_error.cpp
+  task_steps/block_guard.cpp
+  task_steps/block_log.cpp
+  task_steps/choice_log.cpp
+  task_steps/commands.cpp
+  task_steps/cost_text.cpp
+  task_steps/inspection.cpp
+  task_steps/owned_commands.cpp
+  task_steps/path_log.cpp
+  task_steps/relatives.cpp
+  task_steps/run_log.cpp
+  task_steps/run_requests.cpp
+  task_steps/slot_loan.cpp
+  task_steps/step_client.cpp
+  task_steps/step_command.cpp
+  task_steps/step_input.cpp
+  task_steps/step_process.cpp
+  task_steps/texts.cpp
+  terminal.cpp
+  texts.cpp
+  typed.cpp
+  vote_texts.cpp
+  ${CMAKE_CURRENT_BINARY_DIR}/new_agent_text.cpp
+)
+
+# The program of scripts/demo lacks these, so the sources above must not call them.
+target_sources(starling_cli PRIVATE
+  acp/command.cpp
+  acp/lenient_json.cpp
+  acp/turn.cpp
+  demo/demo.cpp
+  demo/mesh_process.cpp
+  demo/orders.cpp
+  demo/selling.cpp
+  demo/shipping.cpp
+  demo/stage.cpp
+  demo/story_agent.cpp
+  demo/support.cpp
+  load/bench.cpp
+  load/bench_client.cpp
+  load/bench_history.cpp
+  load/bench_run.cpp
   mcp/http.cpp
   mcp/mcp.cpp
   mcp/node_calls.cpp
   mcp/presence.cpp
   mcp/protocol.cpp
   mcp/stdio.cpp
-  member_texts.cpp
-  option_rules.cpp
-  option_values.cpp
-  signals.cpp
   sim_serve/commands.cpp
   sim_serve/front.cpp
   sim_serve/host_backend.cpp
@@ -154,31 +182,6 @@ target_sources(starling_cli PRIVATE
   transfer/commands.cpp
   transfer/import_input.cpp
   transfer/text_lines.cpp
-  systemd_notifier.cpp
-  socket_group.cpp
-  standard_error.cpp
-  task_steps/block_guard.cpp
-  task_steps/block_log.cpp
-  task_steps/choice_log.cpp
-  task_steps/commands.cpp
-  task_steps/cost_text.cpp
-  task_steps/inspection.cpp
-  task_steps/owned_commands.cpp
-  task_steps/path_log.cpp
-  task_steps/relatives.cpp
-  task_steps/run_log.cpp
-  task_steps/run_requests.cpp
-  task_steps/slot_loan.cpp
-  task_steps/step_client.cpp
-  task_steps/step_command.cpp
-  task_steps/step_input.cpp
-  task_steps/step_process.cpp
-  task_steps/texts.cpp
-  terminal.cpp
-  texts.cpp
-  typed.cpp
-  vote_texts.cpp
-  ${CMAKE_CURRENT_BINARY_DIR}/new_agent_text.cpp
 )
 
 # The agent that `starling new` writes: the Python package has the file, and that of its test.

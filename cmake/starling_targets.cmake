@@ -91,6 +91,12 @@ endfunction()
 # it may use. The folder's CMakeLists.txt lists the sources:
 #   target_sources(starling_<name> PRIVATE NAME.cpp ...)
 function(starling_component name folder)
+  starling_part(${ARGV})
+  add_subdirectory(${folder})
+endfunction()
+
+# starling_part(name folder [component...]): the same, in the folder of a later component.
+function(starling_part name folder)
   set(target starling_${name})
   set(closure ${ARGN})
   foreach(used IN LISTS ARGN)
@@ -107,7 +113,6 @@ function(starling_component name folder)
   # A list file is a source that compiles to nothing: a folder without code still configures.
   target_sources(${target} PRIVATE ${PROJECT_SOURCE_DIR}/${folder}/CMakeLists.txt)
   set_target_properties(${target} PROPERTIES LINKER_LANGUAGE CXX)
-  add_subdirectory(${folder})
 endfunction()
 
 # starling_objects(out name...): the object libraries of these components and of all they use.
@@ -122,7 +127,7 @@ function(starling_objects out)
   endforeach()
   list(REMOVE_DUPLICATES names)
   # The linker keeps the first copy of an inline function, so components with cold units come last.
-  foreach(name node runtime sim server cli)
+  foreach(name node runtime sim server cli_core cli)
     if(name IN_LIST names)
       list(REMOVE_ITEM names ${name})
       list(APPEND names ${name})
@@ -165,13 +170,14 @@ function(starling_extension target name)
   target_link_libraries(${target} PUBLIC starling PRIVATE ${STARLING_PRIVATE_DEPENDENCIES})
 endfunction()
 
-# The program: cli and server on top of the library and the simulator.
-function(starling_program)
-  if(NOT EXISTS ${PROJECT_SOURCE_DIR}/cli/main.cpp)
-    return()
-  endif()
-  add_executable(starling_program ${PROJECT_SOURCE_DIR}/cli/main.cpp)
-  set_target_properties(starling_program PROPERTIES OUTPUT_NAME starling)
+# The program, and the one of scripts/demo, which links the same objects without the simulator and
+# the commands that cli/left_out.cpp names.
+function(starling_programs)
+  add_library(starling_main OBJECT ${PROJECT_SOURCE_DIR}/cli/main.cpp)
+  add_executable(starling_program)
+  add_executable(starling_demo ${PROJECT_SOURCE_DIR}/cli/left_out.cpp)
+  set_target_properties(starling_program starling_demo PROPERTIES OUTPUT_NAME starling)
+  set_target_properties(starling_demo PROPERTIES RUNTIME_OUTPUT_DIRECTORY demo)
   # CMake reserves room for this path with empty entries, so the loader would look for each of the
   # system's libraries in the current directory first. Only a shared libstarling needs the path.
   if(BUILD_SHARED_LIBS)
@@ -180,16 +186,19 @@ function(starling_program)
     set_target_properties(starling_program PROPERTIES
       INSTALL_RPATH "\$ORIGIN/${libraries_from_programs}")
   endif()
-  starling_compile(starling_program)
-  # CMake's own units have absolute paths, so another clone would miss them in the compiler cache.
-  set_target_properties(starling_program PROPERTIES UNITY_BUILD OFF)
+  foreach(target starling_main starling_program starling_demo)
+    starling_compile(${target})
+    # CMake's own units have absolute paths, so another clone would miss them in the compiler cache.
+    set_target_properties(${target} PROPERTIES UNITY_BUILD OFF)
+  endforeach()
+  target_link_libraries(starling_main PUBLIC tl::expected)
   # A shared library hides what the simulator is made of, so the program brings its own objects.
-  starling_objects(optimized runtime)
-  # The linker keeps the first copy of an inline function, so the fully optimized code comes first.
-  target_link_libraries(starling_program PRIVATE
-    ${optimized} starling_sim starling_server starling_cli starling)
+  starling_objects(all cli)
+  starling_objects(core cli_core)
+  target_link_libraries(starling_program PRIVATE starling_main ${all} starling)
+  target_link_libraries(starling_demo PRIVATE starling_main ${core})
   if(NOT STARLING_SANITIZE)
-    target_link_libraries(starling_program PRIVATE PkgConfig::jemalloc)
+    target_link_libraries(starling_main PRIVATE PkgConfig::jemalloc)
     # scripts/layout needs the relocations to move code. Stripping the program removes them.
     target_link_options(starling_program PRIVATE LINKER:--emit-relocs)
   endif()

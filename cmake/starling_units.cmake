@@ -148,8 +148,9 @@ starling_unit(server http WARM http/ common/ sql/ documents/
   "routes/(.*/)?routes(\\.|_(state|events|groups|tasks|steps))" features/output/routes)
 starling_unit(server rest COLD .)
 
-starling_unit(cli commands COLD commands/ causes/ task_steps/ transfer/ help/ "[^/]+$"
+starling_unit(cli_core commands COLD commands/ causes/ task_steps/ help/ "[^/]+$"
   "features/[^/]+/commands")
+starling_unit(cli_core rest COLD .)
 starling_unit(cli sim_serve COLD sim_serve/)
 starling_unit(cli rest COLD .)
 
