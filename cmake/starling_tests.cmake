@@ -7,12 +7,12 @@ include_guard()
 # runs those at the lowest priority, in the time that the other tests spend waiting.
 #
 # A test that needs more than the program gets the label `compiled`; scripts/test starts the others
-# first. The target tests_<label> builds what the tests with that label need, and tests_default
-# what those without the label `gate` need. The label `core` marks the C++ tests of the components
+# first. The target tests_<label> builds what the tests with that label need. The label `default`
+# marks those of tests/default_tests.cmake. The label `core` marks the C++ tests of the components
 # below the node, which do not need the program.
 
 if(STARLING_BUILD_TESTS)
-  include(${PROJECT_SOURCE_DIR}/tests/gate_only.cmake)
+  include(${PROJECT_SOURCE_DIR}/tests/default_tests.cmake)
   # The shim of a version manager takes longer to start than Python itself.
   execute_process(COMMAND ${Python3_EXECUTABLE} -c "import sys; print(sys.executable, end='')"
     OUTPUT_VARIABLE Python3_EXECUTABLE COMMAND_ERROR_IS_FATAL ANY)
@@ -55,13 +55,13 @@ function(starling_test_properties name labels timeout)
   if(ARGN)
     list(APPEND labels compiled)
   endif()
-  if(name IN_LIST starling_gate_only)
-    list(APPEND labels gate)
-    set(groups ${labels})
+  if(name IN_LIST starling_default_tests)
+    list(APPEND labels default)
+    set_property(GLOBAL APPEND PROPERTY STARLING_DEFAULT_TESTS_FOUND ${name})
   else()
-    set(groups ${labels} default)
+    list(APPEND labels gate)
   endif()
-  foreach(label IN LISTS groups)
+  foreach(label IN LISTS labels)
     if(NOT TARGET tests_${label})
       add_custom_target(tests_${label})
       if(TARGET starling_program AND NOT label STREQUAL core)

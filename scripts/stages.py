@@ -17,6 +17,8 @@ from pathlib import Path
 LOWEST_PRIORITY = 19
 AUTOGROUP_PAUSE = 0.15  # seconds; Linux lets a user change the priority of ten sessions a second
 STATUS_PERIOD = 30  # seconds
+TYPICAL_START = 60  # seconds at the typical pace, which steady the first estimates
+IDLE_PART = 0.05  # a stage that ends within this part of its share had nothing to do
 # Ninja's "[3/40] Building", and ctest's "3/40 Test #7".
 PROGRESS = re.compile(r"\[(\d+)/(\d+)\] (?:Building|Linking)| *(\d+)/(\d+) Test +#")
 FAILED_TEST = re.compile(r" *\d+/\d+ Test +#.*\*\*\*(?!Skipped)")
@@ -26,7 +28,7 @@ FAILED_TEST = re.compile(r" *\d+/\d+ Test +#.*\*\*\*(?!Skipped)")
 class Stage:
     name: str
     command: list[str]
-    share: float = 0  # the seconds that it typically adds to a run on two cores
+    share: float = 0  # the seconds that it typically adds to a run on two fast cores
     needs: Sequence[Stage] = ()  # it runs only if these have passed
     after: Sequence[Stage] = ()  # it waits for these, whatever their result
     started: bool = False
@@ -51,6 +53,17 @@ class Stage:
         return all(other.passed for other in self.needs)
 
 
+def pace(stages: Sequence[Stage], elapsed: float) -> float:
+    """How many seconds this run has needed so far for one typical second."""
+    done = 0.0
+    for stage in stages:
+        if not stage.ended.is_set():
+            done += stage.share - stage.seconds_left()
+        elif stage.wall > IDLE_PART * stage.share:
+            done += stage.share
+    return (TYPICAL_START + elapsed) / (TYPICAL_START + done)
+
+
 def status(stages: Sequence[Stage], elapsed: float) -> str:
     remaining = [stage for stage in stages if not stage.ended.is_set()]
     running = ", ".join(
@@ -58,7 +71,8 @@ def status(stages: Sequence[Stage], elapsed: float) -> str:
         for stage in remaining
         if stage.started
     )
-    minutes = max(1, round(sum(stage.seconds_left() for stage in remaining) / 60))
+    left = sum(stage.seconds_left() for stage in remaining) * pace(stages, elapsed)
+    minutes = max(1, round(left / 60))
     return f"-- at {elapsed:.0f} s, about {minutes} min left; running {running}"
 
 

@@ -51,11 +51,20 @@ if(TARGET starling_program)
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/parity_test.py)
   starling_script_test(interfaces LABELS cluster
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/interfaces/check.py)
+  starling_script_test(demo LABELS cluster COMMAND ${CMAKE_COMMAND} -E env
+    STARLING_PROGRAM=$<TARGET_FILE:starling_demo> ${PROJECT_SOURCE_DIR}/scripts/demo)
 endif()
 
 string(COMPARE EQUAL ${PROJECT_BINARY_DIR} ${PROJECT_SOURCE_DIR}/build/release is_release_preset)
 if(is_release_preset AND TARGET starling_program)
   include(release_only.cmake)
+  # A renamed test must not drop out of scripts/test unnoticed.
+  get_property(found GLOBAL PROPERTY STARLING_DEFAULT_TESTS_FOUND)
+  set(absent ${starling_default_tests})
+  list(REMOVE_ITEM absent ${found})
+  if(absent AND STARLING_BUILD_EXAMPLES)
+    message(FATAL_ERROR "tests/default_tests.cmake names tests that do not exist: ${absent}")
+  endif()
 endif()
 
 # A stranger's project builds against the installed tree.

@@ -59,8 +59,17 @@ class Stages(unittest.TestCase):
         done.started = build.started = True
         done.ended.set()
         build.note_progress("[30/40] Building CXX object village.cpp.o")
-        expected = "-- at 90 s, about 5 min left; running build (30 of 40)"
-        self.assertEqual(status([done, build, tests], 90), expected)
+        done.wall = 240
+        expected = "-- at 420 s, about 5 min left; running build (30 of 40)"
+        self.assertEqual(status([done, build, tests], 420), expected)
+
+    def test_the_estimate_follows_the_speed_of_the_stages_that_had_work_to_do(self):
+        cached, build, tests = (Stage(name, [], 600) for name in ("cached", "build", "tests"))
+        cached.ended.set()
+        build.ended.set()
+        for seconds, minutes in (150, 3), (600, 10), (1800, 28):
+            build.wall = seconds
+            self.assertIn(f"about {minutes} min left", status([cached, build, tests], seconds))
 
 
 class Quick(unittest.TestCase):

@@ -7,7 +7,6 @@ One run has a context with all operations, or with --alone a single one. The sum
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable
 
 import outage_contexts  # noqa: F401  # it adds its contexts
@@ -20,7 +19,7 @@ from table import run_column
 from verdicts import KNOWN_FAILURES
 from writes import POLICY
 
-SIZES = (3,) if os.environ.get("STARLING_TEST_SIZE") == "small" else (3, 12)
+SIZES = (3, 12)
 
 
 def make_test(context: Context, size: int) -> Callable[..., None]:

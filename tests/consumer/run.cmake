@@ -3,7 +3,6 @@
 #     [-DCCACHE=<ccache>] [-DUNITY=ON] -P run.cmake
 # SHARED does the same once more with the preset shared.  Its sources compile as those of release,
 # so ccache has them, and the objects of the consumer stay: it is only linked again.
-# STARLING_TEST_SIZE=small in the environment builds only the first program, and only once.
 file(REMOVE_RECURSE ${SCRATCH})
 get_filename_component(source ${CMAKE_CURRENT_LIST_DIR}/../.. ABSOLUTE)
 if(CCACHE)
@@ -14,11 +13,6 @@ endif()
 
 set(programs consumer consumer_sim consumer_host consumer_server consumer_pkg_config
   consumer_behaviour consumer_behaviour_library consumer_behaviour_test)
-if("$ENV{STARLING_TEST_SIZE}" STREQUAL small)
-  set(programs consumer)
-  set(targets --target ${programs})
-  set(SHARED OFF)
-endif()
 
 function(run)
   execute_process(COMMAND ${ARGV} RESULT_VARIABLE result OUTPUT_VARIABLE output
@@ -35,7 +29,7 @@ function(consume tree)
   run(${CMAKE_COMMAND} -G Ninja -S ${CMAKE_CURRENT_LIST_DIR} -B ${SCRATCH}/build
     -DCMAKE_PREFIX_PATH=${SCRATCH}/prefix -DCMAKE_CXX_COMPILER=${COMPILER}
     -DCMAKE_CXX_FLAGS=${FLAGS} -DCMAKE_UNITY_BUILD=${UNITY})
-  run(${CMAKE_COMMAND} --build ${SCRATCH}/build ${targets})
+  run(${CMAKE_COMMAND} --build ${SCRATCH}/build)
   foreach(program IN LISTS programs)
     run(${SCRATCH}/build/${program})
   endforeach()

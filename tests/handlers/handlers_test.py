@@ -20,9 +20,8 @@ import sys
 
 HERE = pathlib.Path(__file__).parent
 PACKAGE = HERE.parents[1] / "python"
-sys.path[:0] = [str(PACKAGE), str(HERE.parent / "support")]
+sys.path.insert(0, str(PACKAGE))
 import starling  # noqa: E402
-from effort import sized  # noqa: E402
 from starling.testing import PrivateMesh  # noqa: E402
 from starling.testing.private_mesh import PATIENCE  # noqa: E402
 
@@ -232,8 +231,7 @@ class Stage:
 
 
 async def play_all(dev):
-    clients = sized(CLIENTS, small=("cpp", "asyncio"))
-    cells = [cell for cell in itertools.product(clients, KINDS, EXPECTED)
+    cells = [cell for cell in itertools.product(CLIENTS, KINDS, EXPECTED)
              if set(sys.argv[2:]) <= set(cell)]
     possible = [cell for cell in cells if not why_impossible(*cell)]
     stages = {}

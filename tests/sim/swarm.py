@@ -1,8 +1,8 @@
 """Runs a command on fresh seeds: swarm.py PART COUNT COMMAND...
 
-The command gets `--seeds A..B` with COUNT seeds, or STARLING_SEED_FACTOR times as many, or a fifth
-with STARLING_TEST_SIZE=small. The seeds follow from the name PART and the simulated sources. A
-failure therefore repeats in every clone, and a change to other files draws no new seeds.
+The command gets `--seeds A..B` with COUNT seeds, or STARLING_SEED_FACTOR times as many. The seeds
+follow from the name PART and the simulated sources. A failure therefore repeats in every clone, and
+a change to other files draws no new seeds.
 """
 
 import hashlib
@@ -12,10 +12,6 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/support"))
-
-from effort import sized  # noqa: E402 - the path above
-
 SIMULATED = ("auction", "base", "crdt", "features", "gossip", "include", "journal", "node",
              "quorum", "sim")
 
@@ -31,7 +27,7 @@ def first_seed(part: str) -> int:
 def main(part: str, count: str, *command: str) -> None:
     first = first_seed(part)
     seeds = int(count) * int(os.environ.get("STARLING_SEED_FACTOR", "1"))
-    last = first + sized(seeds, small=max(1, seeds // 5)) - 1
+    last = first + seeds - 1
     words = [*command, "--seeds", f"{first}..{last}"]
     print(shlex.join(words), flush=True)
     os.execv(words[0], words)
