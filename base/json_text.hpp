@@ -4,6 +4,7 @@
 // Pure functions, thread safe.
 #pragma once
 
+#include "base/bytes.hpp"
 #include <starling/value.hpp>
 
 #include <string>
@@ -13,5 +14,8 @@ namespace starling {
 
 void append_json(std::string& json, const Value& value);
 void append_json_string(std::string& json, std::string_view text);
+
+// Prints the result of value_bytes(). Bytes that are not a value are shown as bytes.
+void append_stored_json(std::string& json, ByteView stored);
 
 }  // namespace starling

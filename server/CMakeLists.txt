@@ -84,7 +84,6 @@ target_sources(starling_server PRIVATE
   sql/query.cpp
   sql/state_table.cpp
   sql/statement.cpp
-  sql/stored_json.cpp
   sql/table.cpp
   sql/tables.cpp
   sql/time_check.cpp

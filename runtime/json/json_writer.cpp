@@ -4,6 +4,7 @@
 #include "base/characters.hpp"
 #include "base/encoded_value.hpp"
 #include "base/json_text.hpp"
+#include "base/value_codec.hpp"
 #include "runtime/json/json_forms.hpp"
 
 #include <nlohmann/json.hpp>
@@ -240,6 +241,17 @@ void append_json(std::string& json, const Value& value) {
 
 void append_json_string(std::string& json, std::string_view text) {
     io::JsonWriter(json, -1).write_text(text);
+}
+
+// An SQL scan does this for every row, so a list or a map is printed where it lies.
+void append_stored_json(std::string& json, ByteView stored) {
+    if (has_trailer(stored) || (!stored.empty() && stored.front() == lone_value_tag)) {
+        const ByteView bytes = stored.subspan(1);
+        const auto extent = canonical_extent(bytes);
+        if (extent && extent->levels > 0 && io::EncodedPrinter(json, bytes).print()) return;
+    }
+    const auto value = value_from(stored);
+    value ? append_json(json, *value) : append_json(json, copy_of(stored));
 }
 
 std::string Value::json(int indent) const {

@@ -1,7 +1,7 @@
 // The table `state`. It reads packed pages (features/scan/calls.hpp), and requests the next page
 // while SQLite works on the present one.
+#include "base/json_text.hpp"
 #include "features/scan/calls.hpp"
-#include "server/sql/stored_json.hpp"
 #include "server/sql/table.hpp"
 
 #include <sqlite3.h>
@@ -215,7 +215,8 @@ private:
             if (entry_ != nullptr) {
                 json_ = entry_->value().json();
             } else {
-                write_stored_json(row_.stored, json_);
+                json_.clear();
+                append_stored_json(json_, row_.stored);
             }
         }
         // With its terminator, SQLite's JSON functions need not copy the text again.

@@ -3,6 +3,7 @@
 #include "base/assert.hpp"
 #include "base/base64.hpp"
 #include "base/blob_ref.hpp"
+#include "base/json_text.hpp"
 #include "base/packed_vectors.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
@@ -12,7 +13,6 @@
 #include "node/kit/step_bytes.hpp"
 #include "node/services/groups/records/group_records.hpp"
 #include "quorum/operation.hpp"
-#include "server/sql/stored_json.hpp"
 #include "tests/fuzz/parsers.hpp"
 
 #include <string>
@@ -23,7 +23,7 @@ namespace {
 void check_value(std::string_view input) {
     const ByteView bytes = view_of(input);
     std::string json;
-    cli::write_stored_json(bytes, json);
+    append_stored_json(json, bytes);
     ignore(node::placed_in(bytes));
     const auto value = value_from(bytes);
     const auto tree = tree_from(bytes);
@@ -33,12 +33,7 @@ void check_value(std::string_view input) {
     STARLING_ASSERT(value_bytes(*tree) == canonical && tree->json() == value->json());
     const auto again = value_from(canonical);
     STARLING_ASSERT(again && value_bytes(*again) == canonical);
-    // The direct conversion keeps the order of keys, so it only has to agree on canonical bytes.
-    cli::write_stored_json(canonical, json);
-    if (json == value->json()) return;
-    // The two writers may print the same double with different numbers of digits.
-    const auto parsed = Value::from_json(json);
-    STARLING_ASSERT(parsed && value_bytes(*parsed) == canonical);
+    STARLING_ASSERT(json == value->json());
 }
 
 // Packing the field "v" must not change the value.
