@@ -1,6 +1,5 @@
 // Reads the "conflicts" object of a prefix in the policy.
 #include "base/durations.hpp"
-#include "base/nearest.hpp"
 #include "node/policy/conflicts.hpp"
 
 #include <algorithm>
@@ -70,10 +69,7 @@ RuleFault read_conflict_field(const std::string& field, const Value& value, Conf
     if (field == "arbiter") return read_rule_agent(value, rule.arbiter);
     if (field == "arbiter_within") return read_rung_time(value, rule.arbiter_within);
     if (field == "escalate") return read_rule_agent(value, rule.escalate);
-    const std::vector<std::string> known{"merge",   "owner",          "priority", "negotiate",
-                                         "arbiter", "arbiter_within", "escalate"};
-    const auto meant = nearest(field, known);
-    return "unknown field" + (meant ? "; did you mean " + *meant + "?" : std::string());
+    return std::nullopt;  // Policy::parse() refuses other fields
 }
 
 }  // namespace

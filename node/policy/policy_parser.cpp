@@ -82,6 +82,7 @@ public:
             } else if (name == "agents") {
                 take_agents(part);
             } else if (name == "voters") {
+                if (!has_only(name, part, {"count", "replace_after"})) break;
                 const auto rules = VoterRules::parse(part);
                 if (!rules) return tl::unexpected(rules.error());
                 policy_.voters_ = *rules;
@@ -104,6 +105,8 @@ public:
         return std::move(policy_);
     }
 
+    [[nodiscard]] bool has_met_unknown() const { return has_met_unknown_; }
+
 private:
     void fault(const std::string& field, const std::string& what) {
         if (!fault_) fault_ = wrong(field, what).value();
@@ -111,7 +114,19 @@ private:
 
     void unknown(const std::string& place, const std::vector<std::string>& known) {
         const auto meant = nearest(std::string_view(place).substr(place.rfind('.') + 1), known);
+        if (!fault_) has_met_unknown_ = true;
         fault(place, "unknown field" + (meant ? "; did you mean " + *meant + "?" : std::string()));
+    }
+
+    // For the objects whose values another parser reads.
+    bool has_only(const std::string& place, const Value& value,
+                  const std::vector<std::string>& known) {
+        if (const auto* fields = value.as<Value::Map>()) {
+            for (const auto& [name, each] : *fields) {
+                if (std::ranges::count(known, name) == 0) unknown(below(place, name), known);
+            }
+        }
+        return !fault_;
     }
 
     const Value::Map* map_at(const std::string& place, const Value& value) {
@@ -379,6 +394,8 @@ private:
     }
 
     void take_vector(const std::string& prefix, const Value& value, Records& records) {
+        const std::string place = below(below("records", prefix), "vector");
+        if (!has_only(place, value, {"field", "dimensions", "metric", "index", "ef"})) return;
         auto rule = VectorRule::parse(prefix, value);
         if (!rule) {
             if (!fault_) fault_ = std::move(rule.error());
@@ -433,7 +450,9 @@ private:
 
     void take_conflicts(const std::string& place, const Value& value, Records& records) {
         const auto* fields = map_at(place, value);
-        if (fields == nullptr) return;
+        const std::vector<std::string> known{"merge",   "owner",          "priority", "negotiate",
+                                             "arbiter", "arbiter_within", "escalate"};
+        if (fields == nullptr || !has_only(place, value, known)) return;
         auto rule = conflict_rule_in(*fields);
         if (!rule) return fault(below(place, rule.error().field), rule.error().what);
         records.conflicts = std::move(*rule);
@@ -441,10 +460,17 @@ private:
 
     Policy policy_;
     std::optional<Error> fault_;
+    bool has_met_unknown_ = false;  // `fault_` is about an unknown field
 };
 
 Result<Policy> Policy::parse(const Value& document) {
     return Parser().parse(document);
+}
+
+std::optional<Error> Policy::unknown_field(const Value& document) {
+    Parser parser;
+    const auto parsed = parser.parse(document);
+    return parser.has_met_unknown() ? std::optional(parsed.error()) : std::nullopt;
 }
 
 }  // namespace starling::node

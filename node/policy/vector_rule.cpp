@@ -1,7 +1,6 @@
 #include "node/policy/vector_rule.hpp"
 
 #include "base/field_error.hpp"
-#include "base/nearest.hpp"
 #include "base/packed_vectors.hpp"
 #include "crdt/operation.hpp"
 #include "node/kit/public_values.hpp"
@@ -47,9 +46,7 @@ std::string take_vector_field(const std::string& name, const Value& value, Vecto
         rule.ef = count_up_to(value, vector_ef_max);
         return rule.ef == 0 ? "expected a whole number from 1 to 1,000" : "";
     }
-    const std::vector<std::string> known{"field", "dimensions", "metric", "index", "ef"};
-    const auto meant = nearest(name, known);
-    return "unknown field" + (meant ? "; did you mean " + *meant + "?" : std::string());
+    return "";  // Policy::parse() refuses other fields
 }
 
 // The value with its vector rounded, or nothing if that does not change it.

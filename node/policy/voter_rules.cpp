@@ -2,11 +2,9 @@
 
 #include "base/durations.hpp"
 #include "base/field_error.hpp"
-#include "base/nearest.hpp"
 
 #include <optional>
 #include <string>
-#include <vector>
 
 namespace starling::node {
 namespace {
@@ -48,9 +46,6 @@ Result<VoterRules> VoterRules::parse(const Value& section) {
             return bad_voter_rule(".replace_after",
                                   R"(expected a time from one second to a year, such as "30s")");
         }
-        const auto meant = nearest(field, std::vector<std::string>{"count", "replace_after"});
-        return bad_voter_rule("." + field, meant ? "unknown field; did you mean " + *meant + "?"
-                                                 : std::string("unknown field"));
     }
     return rules;
 }

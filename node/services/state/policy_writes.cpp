@@ -40,10 +40,7 @@ std::optional<Error> unknown_removal(const Value& patch, std::vector<std::string
     if (!patch.is_null()) return std::nullopt;
     Value alone;
     for (; !path.empty(); path.pop_back()) alone = Value(Value::Map{{path.back(), alone}});
-    const auto parsed = Policy::parse(alone);
-    if (parsed || parsed.error().message.find(": unknown field") == std::string::npos)
-        return std::nullopt;
-    return parsed.error();
+    return Policy::unknown_field(alone);
 }
 
 void write_merged(const PolicyMerge& merge, const Entry& present, const Turn& turn) {

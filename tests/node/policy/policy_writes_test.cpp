@@ -91,5 +91,20 @@ TEST_CASE("a merge obeys may_apply and the format of the policy", "[node][rules]
     CHECK(mesh.write(0, "eva", WriteStep::patch(key, payroll)));
 }
 
+TEST_CASE("a merge that removes an unknown field is refused in each section", "[node][rules]") {
+    RuledMesh mesh(payroll);
+    const auto error_of = [&](const Value& patch) {
+        const auto written = mesh.write(0, "ann", WriteStep::patch(key, patch));
+        return written ? "" : written.error().field;
+    };
+    const auto removal = [](const std::string& name) { return Value(Map{{name, Value()}}); };
+    CHECK(error_of(Map{{"voters", removal("cuont")}}) == "voters.cuont");
+    CHECK(error_of(record_rule("a", {{"vector", removal("fe")}})) == "records.a.vector.fe");
+    CHECK(error_of(record_rule("a", {{"conflicts", removal("x")}})) == "records.a.conflicts.x");
+    CHECK(error_of(Map{{"voters", removal("count")}}).empty());
+    // The message about this known field has the words of the other error.
+    CHECK(error_of(record_rule("a: unknown field", {{"strict", Value()}})).empty());
+}
+
 }  // namespace
 }  // namespace starling::node::policy_writes_test
