@@ -301,17 +301,16 @@ std::optional<Error> wrong_count(const Invocation& call) {
         help_hint(command), Changed::no};
 }
 
-// Names the option as the user has written it. The message of an ineffective option begins with it.
-Error as_written(Error error, const Command& command, std::span<const std::string> arguments) {
+// The option as the user has written it, which may be by another of its names.
+std::string as_written(std::string_view name, const Command& command,
+                       std::span<const std::string> arguments) {
     for (const std::string& argument : arguments) {
         const Option* option =
             argument.starts_with("--") ? option_written(command.options, argument) : nullptr;
-        if (option == nullptr || option->name != error.field) continue;
-        const std::size_t name_size = fmt::formatted_size("--{}", option->name);
-        error.message.replace(0, name_size, argument.substr(0, argument.find('=')));
-        break;
+        if (option != nullptr && option->name == name)
+            return argument.substr(0, argument.find('='));
     }
-    return error;
+    return fmt::format("--{}", name);
 }
 
 Result<Invocation> parse_for(const Command& command, const std::vector<std::string>& arguments,
@@ -343,8 +342,10 @@ Result<Invocation> parse_for(const Command& command, const std::vector<std::stri
     if (auto error = wrong_count(call)) return tl::unexpected(*error);
     if (const auto paths = understand_path_words(call, environment); !paths)
         return tl::unexpected<Error>(paths.error());
-    if (auto error = ineffective_option(call, flags))
-        return tl::unexpected(as_written(*error, command, arguments));
+    const auto written = [&](std::string_view name) {
+        return as_written(name, command, arguments);
+    };
+    if (auto error = ineffective_option(call, flags, written)) return tl::unexpected(*error);
     if (call.warning.empty()) call.warning = unused_node_warning(call, flags);
     return call;
 }

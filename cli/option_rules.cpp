@@ -207,14 +207,6 @@ std::string violation_of(const OptionRule& rule, const Invocation& call) {
     return rule.kind == OptionRule::needs ? missing : "";
 }
 
-Error no_effect(const Invocation& call, std::string_view option, std::string_view where,
-                std::string_view why = {}) {
-    return field_error(
-        "bad_option", std::string(option),
-        fmt::format("--{} has no effect {}{}{}", option, where, why.empty() ? "" : "; ", why),
-        fmt::format("starling help {}", call.command->name));
-}
-
 }  // namespace
 
 std::span<const OptionRule> option_rules() {
@@ -228,19 +220,27 @@ std::span<const OptionRule> option_rules() {
     return all;
 }
 
-std::optional<Error> ineffective_option(const Invocation& call,
-                                        std::span<const std::string_view> flags) {
+std::optional<Error> ineffective_option(
+    const Invocation& call, std::span<const std::string_view> flags,
+    const std::function<std::string(std::string_view)>& written) {
     if (call.help) return std::nullopt;
+    const auto no_effect = [&](std::string_view option, std::string_view where,
+                               std::string_view why = {}) {
+        return field_error("bad_option", std::string(option),
+                           fmt::format("{} has no effect {}{}{}", written(option), where,
+                                       why.empty() ? "" : "; ", why),
+                           fmt::format("starling help {}", call.command->name));
+    };
     if (is_listed_in(flags, "output") && is_listed_in(flags, "json") &&
         call.text("output") != "json") {
-        return no_effect(call, "output", "with --json");
+        return no_effect("output", "with --json");
     }
     if (is_listed_in(flags, "output") && call.format == Format::name && is_nameless(call)) {
-        return no_effect(call, "output name", fmt::format("on starling {}", call.command->name),
+        return no_effect("output name", fmt::format("on starling {}", call.command->name),
                          "its result has no name, use --json");
     }
     if (is_listed_in(flags, "verbose") && is_listed_in(flags, "quiet")) {
-        return no_effect(call, "verbose", "with --quiet");
+        return no_effect("verbose", "with --quiet");
     }
     if (call.command->name == "man" && is_listed_in(flags, "out") && !call.words.empty()) {
         return Error{ErrorCode::invalid, "bad_option",
@@ -248,14 +248,14 @@ std::optional<Error> ineffective_option(const Invocation& call,
                      Changed::no};
     }
     if (call.command->name == "help" && is_listed_in(flags, "all") && !call.words.empty()) {
-        return no_effect(call, "all", "with a command name");
+        return no_effect("all", "with a command name");
     }
     for (const OptionRule& rule : option_rules()) {
         if (!is_listed_in(rule.commands, call.command->name)) continue;
         for (const std::string_view option : rule.options) {
             if (!is_listed_in(flags, option) || has_default_value(call, option)) continue;
             const std::string where = violation_of(rule, call);
-            if (!where.empty()) return no_effect(call, option, where, rule.why);
+            if (!where.empty()) return no_effect(option, where, rule.why);
         }
     }
     return std::nullopt;

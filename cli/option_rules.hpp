@@ -9,6 +9,7 @@
 #include "cli/command.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -34,8 +35,10 @@ struct OptionRule {
 [[nodiscard]] std::span<const OptionRule> option_rules();
 
 // Returns bad_option for the first of `flags`, the options on the command line, that has no effect.
-[[nodiscard]] std::optional<Error> ineffective_option(const Invocation& call,
-                                                      std::span<const std::string_view> flags);
+// `written` gives the name by which the user has passed an option.
+[[nodiscard]] std::optional<Error> ineffective_option(
+    const Invocation& call, std::span<const std::string_view> flags,
+    const std::function<std::string(std::string_view)>& written);
 
 // Returns a warning if `flags` has --node for a command that only describes the program, such as
 // version; else an empty string. It is no error because wrapper scripts pass --node to every

@@ -29,14 +29,6 @@ Result<Value> import_document(std::string_view text) {
     return document;
 }
 
-// Each line is read by itself, so its errors count it as the first.
-tl::unexpected<Error> without_first_line(Error error) {
-    constexpr std::string_view own_line = "line 1, ";
-    const std::size_t place = error.message.find(own_line);
-    if (place != std::string::npos) error.message.erase(place, own_line.size());
-    return tl::unexpected(std::move(error));
-}
-
 Result<KeyRecord> importable_record(const Value& document) {
     auto record = key_record_in(document);
     if (!record && document.as<Value::Map>() == nullptr) record.error().hint = import_forms;
@@ -114,8 +106,9 @@ Result<std::optional<ImportRecord>> ImportInput::next() {
     if (!line) return tl::unexpected(line.error());
     if (!*line) return std::nullopt;
     auto document = import_document(**line);
-    if (!document) return without_first_line(document.error());
-    return ImportRecord{place_, std::move(*document)};
+    if (document) return ImportRecord{place_, std::move(*document)};
+    place_.clear();  // the error has it
+    return tl::unexpected(import_document(lines_.at_its_line(**line)).error());
 }
 
 // The next line that is not blank.
@@ -123,7 +116,8 @@ Result<std::optional<std::string>> ImportInput::next_line() {
     while (true) {
         auto line = lines_.next();
         place_ = std::to_string(lines_.number());
-        if (!line) return without_first_line(line.error());
+        if (!line && line.error().name == "text_not_utf8") place_.clear();  // the error has it
+        if (!line) return line;
         // DOS's copy ends a file with \x1a.
         if (!*line || (*line)->find_first_not_of(" \t\r\x1a") != std::string::npos) return line;
     }

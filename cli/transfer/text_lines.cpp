@@ -40,6 +40,10 @@ void TextLines::rewind() {
     has_ended_ = false;
 }
 
+std::string TextLines::at_its_line(std::string_view text) const {
+    return std::string(number_ - 1, '\n').append(text);
+}
+
 Result<std::optional<std::string>> TextLines::next() {
     if (++number_ <= piped_.size()) return piped_[number_ - 1];
     if (has_ended_) return std::nullopt;
@@ -56,8 +60,9 @@ Result<std::optional<std::string>> TextLines::next() {
                        "put each record on a line of its own");
     }
     const auto size = static_cast<std::size_t>(input.gcount()) - (has_ended_ ? 0 : 1);
-    const auto line = utf8_text({buffer_.get(), size});
-    if (!line) return tl::unexpected(line.error());
+    const std::string_view bytes = without_order_mark({buffer_.get(), size});
+    const auto line = utf8_text(bytes);
+    if (!line) return tl::unexpected(utf8_text(at_its_line(bytes)).error());
     if (start_ < 0) piped_.emplace_back(*line);
     return std::string(*line);
 }

@@ -14,6 +14,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 namespace starling::cli {
 
@@ -29,6 +30,9 @@ public:
 
     // Of the line that next() returned or failed to read, from 1.
     [[nodiscard]] std::uint64_t number() const { return number_; }
+
+    // The text after as many empty lines, so that a parser's error has its position in the input.
+    [[nodiscard]] std::string at_its_line(std::string_view text) const;
 
     void rewind();
 

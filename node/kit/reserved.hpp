@@ -17,6 +17,7 @@ inline constexpr std::string_view reserved_prefix = "starling/";
 
 inline constexpr std::string_view group_prefix = "starling/group/";
 inline constexpr std::string_view contract_prefix = "starling/contract/";
+inline constexpr std::string_view feature_value_prefix = "starling/feature-value/";
 
 inline constexpr std::string_view mail_types = "starling/mail/";
 inline constexpr std::string_view receipt_types = "starling/receipt/";

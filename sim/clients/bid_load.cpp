@@ -274,7 +274,7 @@ void BidLoad::conclude(Duration now) {
         const TaskState state = task.shown ? task.shown->state : TaskState::waiting;
         const std::string why = task.shown ? task.shown->why : "nobody showed it";
         findings_.looked(only_failures_cost);
-        if (state == TaskState::dead && why.starts_with("attempts") &&
+        if (state == TaskState::dead && task_cause(why) == TaskCause::attempts &&
             task.failures < bid_attempts) {
             findings_.violated(only_failures_cost, {now, 0, name + " is dead: " + why});
         }

@@ -193,7 +193,8 @@ void StepLoad::check_reason(const TaskId& id, const Task& task) {
     const auto is_unfetched = [](const TaskAttempt& attempt) {
         return attempt.reason.find("could not fetch") != std::string::npos;
     };
-    const bool is_spent = info.state == TaskState::dead && info.why.starts_with("attempts") &&
+    const bool is_spent = info.state == TaskState::dead &&
+                          task_cause(info.why) == TaskCause::attempts &&
                           std::ranges::none_of(info.attempts, is_unfetched);
     const bool is_cancelled = info.state == TaskState::cancelled;
     const bool is_orphan = task.parent && watch_.may_have_ended(*task.parent);

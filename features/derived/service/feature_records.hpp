@@ -12,6 +12,7 @@
 #include "base/fields.hpp"
 #include "base/ids.hpp"
 #include "features/derived/calls.hpp"
+#include "node/kit/reserved.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -24,7 +25,6 @@
 namespace starling::node {
 
 inline constexpr std::string_view feature_prefix = "starling/feature/";
-inline constexpr std::string_view feature_value_prefix = "starling/feature-value/";
 
 inline constexpr std::size_t feature_name_bytes = 200;
 inline constexpr std::size_t feature_subject_bytes = 1024;

@@ -32,13 +32,6 @@ std::pair<StrictRecords::Change, StrictRecords::Then> feature_removal(CallId cal
     return {change, then};
 }
 
-// The key of a value is a hash that means nothing to the client that gets the message.
-Error without_value_key(Error error, const std::string& name) {
-    const std::string subject = std::string(feature_value_prefix) + name + ": ";
-    if (error.message.starts_with(subject)) error.message.erase(0, subject.size());
-    return error;
-}
-
 }  // namespace
 
 std::vector<std::string> FeatureIndex::add(const std::string& name, std::size_t bytes,
@@ -125,13 +118,10 @@ void FeatureStore::start_changes(const Turn& turn) {
         ValueChange next = std::move(waiting_.front());
         waiting_.pop_front();
         bytes_in_flight_ += next.bytes;
-        auto done = [this, name = next.name, bytes = next.bytes, then = std::move(next.then)](
+        auto done = [this, bytes = next.bytes, then = std::move(next.then)](
                         const Result<Value>& value, const Turn& at) {
             bytes_in_flight_ -= bytes;
-            if (value)
-                then(value, at);
-            else
-                then(tl::unexpected(without_value_key(value.error(), name)), at);
+            then(value, at);
             start_changes(at);
         };
         values_.change(next.name, std::move(next.change), std::move(done), turn);

@@ -2,6 +2,7 @@
 
 #include "base/mutant.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/reserved.hpp"
 
 #include <algorithm>
 #include <array>
@@ -13,11 +14,17 @@ namespace {
 using quorum::Outcome;
 using quorum::Reason;
 
+// The key of a feature's value is a hash that means nothing to the client that gets the message.
+std::string subject_of_error(const std::string& name) {
+    return name.starts_with(feature_value_prefix) ? "" : name + ": ";
+}
+
 Error quorum_error(const std::string& name, Outcome outcome, const quorum::Registers& registers) {
     const bool sent = outcome == Outcome::unknown;
     const Changed changed = sent ? Changed::unknown : Changed::no;
-    const std::string reachable = name + ": " + std::to_string(registers.able()) + " of " +
-                                  std::to_string(registers.voters()) + " voters are reachable, ";
+    const std::string reachable = subject_of_error(name) + std::to_string(registers.able()) +
+                                  " of " + std::to_string(registers.voters()) +
+                                  " voters are reachable, ";
     const std::string needed = std::to_string(registers.needed());
     if (registers.able() >= registers.needed()) {
         return {ErrorCode::no_quorum, "no_quorum",
@@ -170,7 +177,7 @@ Error error_of(Reason reason, Outcome outcome, const std::string& name,
         reason == Reason::deadline ? "timed_out" : quorum::name_of(reason);
     const bool is_open = (why.code == ErrorCode::unknown && reason != Reason::deadline) ||
                          (reason == Reason::table_full && outcome == Outcome::unknown);
-    return {why.code, std::string(word), name + ": " + why.cause, why.hint,
+    return {why.code, std::string(word), subject_of_error(name) + why.cause, why.hint,
             is_open ? Changed::unknown : Changed::no};
 }
 

@@ -166,8 +166,9 @@ void StateSteps::on_change(const crdt::Change& change, const Turn& turn) {
 // The handler of this node that committed the value, unless the write names its cause itself.
 Cause StateSteps::handler_of(const crdt::Change& change) const {
     if (hooks_.set_causes.empty() || change.type != crdt::Type::lww || !change.after) return {};
-    if (!change.author.trace.empty() || !change.author.reason.starts_with("group ")) return {};
+    if (!change.author.trace.empty()) return {};
     const crdt::Ancestry ancestry = crdt::Ancestry::in(*change.after);
+    if (ancestry.slot == 0 || !ancestry.clock.empty()) return {};  // not as a group has set it
     const Bytes value = value_bytes(detail::unpacked(*change.after));
     const auto noted = hooks_.set_causes.find(
         CommittedSet::of(ancestry.time_ms, ancestry.commit, change.key, value));
