@@ -12,6 +12,15 @@ namespace {
 
 constexpr std::uint64_t bid_outcomes = 8;
 
+// By Obstacle::Kind. Nodes at level 16 recognize an obstacle by these words.
+constexpr std::array<std::string_view, 4> obstacle_reasons{
+    "", "the task is not accepted for its build ", "the task has started afresh too often",
+    "the task has effects, and the answers of an agent that has declined it"};
+
+bool states_obstacle(const Quote& quote) {
+    return quote.outcome == BidOutcome::unmatched && quote.obstacle;
+}
+
 void put_number(Writer& out, std::optional<std::int64_t> number) {
     if (number) {
         out.sint(*number);
@@ -41,14 +50,15 @@ std::string noted(const std::string& note, const std::string& reason) {
     return cut_text(note.empty() || reason.empty() ? note + reason : note + "; " + reason);
 }
 
-void put_row(Writer& out, const Quote& row) {
-    out.list(6);
+void put_row(Writer& out, const Quote& row, bool with_obstacle) {
+    out.list(with_obstacle ? 7 : 6);
     out.id(row.node);
     out.text(row.worker.agent);
     put_enum(out, row.outcome);
     row.price.encode(out);
     out.sint(row.reliability);
     put_number(out, row.score);
+    if (with_obstacle) row.obstacle->encode(out);
 }
 
 Quote take_row(Reader in) {
@@ -59,20 +69,23 @@ Quote take_row(Reader in) {
     take(in, row.price);
     row.reliability = take_between(in, 0, one_whole);
     row.score = take_number(in, INT64_MIN, INT64_MAX);
+    if (in.remaining() > 0) take(in, row.obstacle.emplace());
     return row;
 }
 
 }  // namespace
 
 void WorkerName::encode(Writer& out) const {
-    out.list(2);
+    out.list(tag.empty() ? 2 : 3);
     out.ordinal(id);
     out.text(agent);
+    if (!tag.empty()) out.text(tag);
 }
 
 bool WorkerName::decode(Reader& in, WorkerName& name) {
     name.id = in.ordinal<AgentId>();
     name.agent = take_text(in, limits::name_bytes);
+    if (in.remaining() > 0) name.tag = take_text(in, limits::name_bytes);
     return in.ok();
 }
 
@@ -129,10 +142,41 @@ std::string_view name_of(Breaker breaker) {
     return names.at(static_cast<std::size_t>(breaker));
 }
 
+std::string Obstacle::reason() const {
+    return cut_text(std::string(obstacle_reasons.at(kind)) + build);
+}
+
+void Obstacle::encode(Writer& out) const {
+    out.list(2);
+    put_enum(out, kind);
+    out.text(build);
+}
+
+bool Obstacle::decode(Reader& in, Obstacle& obstacle) {
+    obstacle.kind = take_enum<Kind>(in, obstacle_reasons.size());
+    obstacle.build = take_text(in, limits::name_bytes);
+    return in.ok();
+}
+
+// A quote or a table of level 16 has the obstacle only in its reason.
+Obstacle obstacle_of(const Quote& quote) {
+    if (quote.outcome != BidOutcome::unmatched) return {};
+    if (quote.obstacle) return *quote.obstacle;
+    for (std::size_t kind = 1; kind < obstacle_reasons.size(); ++kind) {
+        const std::string_view words = obstacle_reasons.at(kind);
+        const std::size_t at = quote.price.reason.find(words);
+        if (at != std::string::npos)
+            return {static_cast<Obstacle::Kind>(kind),
+                    quote.price.reason.substr(at + words.size())};
+    }
+    return {};
+}
+
 void Quote::encode(Writer& out) const {
-    const bool has_workload = workload != 0 || starts_afresh;
-    out.list(9U + (has_workload ? 1U : 0U) + (starts_afresh ? 1U : 0U) +
-             (starts_afresh && is_over_limit ? 1U : 0U));
+    std::size_t later = workload != 0 ? 1 : 0;
+    if (starts_afresh) later = is_over_limit ? 3 : 2;
+    if (states_obstacle(*this)) later = 4;
+    out.list(9 + later);
     worker.encode(out);
     put_enum(out, outcome);
     price.encode(out);
@@ -142,10 +186,10 @@ void Quote::encode(Writer& out) const {
     out.sint(reliability);
     out.uint(free);
     out.uint(slots);
-    if (has_workload) out.uint(workload);
-    if (!starts_afresh) return;
-    out.boolean(true);
-    if (is_over_limit) out.boolean(true);
+    if (later >= 1) out.uint(workload);
+    if (later >= 2) out.boolean(starts_afresh);
+    if (later >= 3) out.boolean(is_over_limit);
+    if (later >= 4) obstacle->encode(out);
 }
 
 bool Quote::decode(Reader& in, Quote& quote) {
@@ -161,6 +205,7 @@ bool Quote::decode(Reader& in, Quote& quote) {
     if (in.remaining() > 0) quote.workload = in.uint();
     if (in.remaining() > 0) quote.starts_afresh = in.boolean();
     if (in.remaining() > 0) quote.is_over_limit = in.boolean();
+    if (in.remaining() > 0) take(in, quote.obstacle.emplace());
     if (quote.outcome == BidOutcome::won) in.fail();
     return in.ok();
 }
@@ -208,14 +253,14 @@ void merge_notes(QuoteTable& table) {
               reason);
 }
 
-Bytes stored_table(const QuoteTable& table) {
+Bytes stored_table(const QuoteTable& table, bool with_obstacles) {
     constexpr std::size_t header_bytes = 16;
     Bytes rows;
     Writer row_writer(rows);
     std::size_t count = 0;
     std::size_t size = 0;
     for (const Quote& row : table.rows) {
-        put_row(row_writer, row);
+        put_row(row_writer, row, with_obstacles && states_obstacle(row));
         if (rows.size() + header_bytes > limits::bid_table_bytes) break;
         size = rows.size();
         ++count;
@@ -252,7 +297,7 @@ Bytes with_new_bid(ByteView stored, const Price& before, const Price& price,
     winner.price = price;
     winner.price.reason = noted(note, price.reason);
     winner.score = score_of(price, winner.reliability, preference);
-    return stored_table(table);
+    return stored_table(table, true);  // it has only those that were stored
 }
 
 }  // namespace starling::auction

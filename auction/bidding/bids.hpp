@@ -37,6 +37,7 @@ struct WorkerKey {
 struct WorkerName {
     AgentId id;
     std::string agent;
+    std::string tag{};  // level 17: see TaskAttempt::tag
 
     friend bool operator==(const WorkerName&, const WorkerName&) = default;
 
@@ -92,6 +93,22 @@ enum class BidOutcome : std::uint8_t {
 enum class Breaker : std::uint8_t { closed, open, half_open };
 [[nodiscard]] std::string_view name_of(Breaker breaker);
 
+// Why only an acceptance can give the task to a worker. If no other worker bids, the task waits as
+// `diverged`.
+struct Obstacle {
+    enum Kind : std::uint8_t { none, other_build, over_limit, declined_records };
+
+    Kind kind = none;
+    std::string build{};  // with other_build: the worker's
+
+    [[nodiscard]] std::string reason() const;
+
+    friend bool operator==(const Obstacle&, const Obstacle&) = default;
+
+    void encode(Writer& out) const;
+    static bool decode(Reader& in, Obstacle& obstacle);
+};
+
 struct Quote {
     WorkerName worker;
     BidOutcome outcome = BidOutcome::lost;
@@ -108,6 +125,7 @@ struct Quote {
     bool starts_afresh = false;  // the worker would discard the records of the task
     // It would exceed the limit of fresh starts. Only the runner knows whether a decline lifts it.
     bool is_over_limit = false;
+    std::optional<Obstacle> obstacle{};  // level 17, if unmatched; read it with obstacle_of()
     // The runner fills these in. They are not sent.
     NodeId node{};
     Boot boot{};
@@ -120,6 +138,8 @@ struct Quote {
     void encode(Writer& out) const;
     static bool decode(Reader& in, Quote& quote);
 };
+
+[[nodiscard]] Obstacle obstacle_of(const Quote& quote);
 
 // The winner's node uses these to tell whether a bid is stale, and whether a new one still wins.
 struct BidBasis {
@@ -154,7 +174,7 @@ struct QuoteTable {
 void merge_notes(QuoteTable& table);
 
 // Returns the first rows that fit into limits::bid_table_bytes, with the fields that people see.
-[[nodiscard]] Bytes stored_table(const QuoteTable& table);
+[[nodiscard]] Bytes stored_table(const QuoteTable& table, bool with_obstacles);
 // Malformed or empty bytes give an empty table.
 [[nodiscard]] QuoteTable table_from(ByteView stored);
 // The stored table after its winner has replaced the bid `before` with `price`.

@@ -34,15 +34,14 @@ WaitReason reason_for(const std::vector<Quote>& rows) {
     if (any([](BidOutcome each) { return each <= BidOutcome::busy; })) return WaitReason::no_worker;
     if (any([](BidOutcome each) { return each >= BidOutcome::late; })) return WaitReason::no_bid;
     if (std::ranges::any_of(rows, &Quote::is_resting)) return WaitReason::backoff;
-    const auto says = [&](std::string_view text) {
-        return std::ranges::any_of(rows, [&](const Quote& row) {
-            return row.price.reason.find(text) != std::string::npos;
-        });
+    const auto has = [&](Obstacle::Kind kind) {
+        return std::ranges::any_of(rows,
+                                   [&](const Quote& row) { return obstacle_of(row).kind == kind; });
     };
-    if (says(declined_records_reason)) return WaitReason::diverged;
+    if (has(Obstacle::declined_records)) return WaitReason::diverged;
     const bool refused = any([](BidOutcome each) { return each == BidOutcome::declined; });
     if (refused) return WaitReason::all_declined;
-    const bool needs_acceptance = says(other_build_reason) || says(over_limit_reason);
+    const bool needs_acceptance = has(Obstacle::other_build) || has(Obstacle::over_limit);
     return needs_acceptance ? WaitReason::diverged : WaitReason::no_match;
 }
 
@@ -201,7 +200,7 @@ void Market::conclude(const OpenRound& open, Ranking& ranking, const std::set<Wo
     }
     if (ranking.choices > 0) {
         entry.reason = WaitReason::no_worker;
-        entry.table = stored_table(ranking.table);
+        entry.table = stored_table(ranking.table, shared_.members.has_level_17());
         lane.queue.insert(entry.place());
     } else {
         keep_waiting(entry, open, ranking, now, out);
@@ -213,7 +212,8 @@ void Market::conclude(const OpenRound& open, Ranking& ranking, const std::set<Wo
 void Market::sell(const OpenRound& open, Ranking& ranking) {
     merge_notes(ranking.table);
     const bool is_joint = open.use == RoundUse::joint && !open.round.has_holder();
-    sales_.push_back({open.task, *ranking.winner, stored_table(ranking.table), is_joint});
+    sales_.push_back({open.task, *ranking.winner,
+                      stored_table(ranking.table, shared_.members.has_level_17()), is_joint});
     withdraw(open.task);
 }
 
@@ -232,7 +232,7 @@ void Market::keep_waiting(Entry& entry, const OpenRound& open, const Ranking& ra
     if (std::ranges::none_of(rows, [](const Quote& quote) { return usable_slots(quote) > 0; })) {
         // No worker could look at the payload, so the result holds for the whole lane.
         lane.reason = reason;
-        lane.table = stored_table(ranking.table);
+        lane.table = stored_table(ranking.table, shared_.members.has_level_17());
         lane.queue.insert(entry.place());
         entry.reason = WaitReason::none;
         // A joint round counts once, however many of the lane's tasks it has.
@@ -244,7 +244,7 @@ void Market::keep_waiting(Entry& entry, const OpenRound& open, const Ranking& ra
         return;
     }
     entry.reason = reason;
-    entry.table = stored_table(ranking.table);
+    entry.table = stored_table(ranking.table, shared_.members.has_level_17());
     std::vector<WorkerKey> busy;
     for (const Quote& quote : rows) {
         const bool is_awaited =

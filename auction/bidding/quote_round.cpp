@@ -35,7 +35,13 @@ bool is_bidding(const Quote& quote) {
 void exclude(Quote& quote, std::string_view reason) {
     quote.outcome = BidOutcome::unmatched;
     quote.price.reason = reason;
+    quote.obstacle.emplace();
     quote.is_resting = false;
+}
+
+void exclude(Quote& quote, const Obstacle& obstacle) {
+    exclude(quote, obstacle.reason());
+    quote.obstacle = obstacle;
 }
 
 bool is_same_worker(const Attempt& attempt, const Quote& quote) {
@@ -83,7 +89,7 @@ void limit_fresh_starts(std::vector<Quote>& rows, const PastAttempts& past) {
     const bool is_unwanted = past.decliners.contains(past.ownership.owner.agent);
     for (Quote& quote : rows) {
         if (quote.is_candidate && quote.is_over_limit && (!is_unwanted || has_declined(quote)))
-            exclude(quote, over_limit_reason);
+            exclude(quote, Obstacle{Obstacle::over_limit});
     }
     const auto is_willing = [&](const Quote& each) {
         return is_bidding(each) && !has_declined(each);
@@ -137,8 +143,8 @@ PastAttempts PastAttempts::of(const Record& record, const Attempts& attempts, Mo
             past.has_owner_declined = true;
         if (attempt.epoch.life() < record.home.life) continue;
         if (is_decline(attempt.end)) past.decliners.insert(agent);
-        const bool is_rejected = !has_effects && attempt.end == AttemptEnd::suspended &&
-                                 attempt.reason == checked_reason;
+        const bool is_rejected =
+            !has_effects && attempt.end == AttemptEnd::suspended && !attempt.reason.empty();
         if (is_rejected) past.rejected.insert(agent);
         if (attempt.executed) past.was_rejected = is_rejected;
         const WorkerKey worker{attempt.node, attempt.worker.id};
@@ -265,9 +271,11 @@ void QuoteRound::keep_answers_apart(const PastAttempts& past) {
     if (!has_owner && !past.has_owner_declined && silent_.empty()) return;
     for (Quote& quote : table_.rows) {
         if (!continues(quote) || quote.worker.agent == owner) continue;
-        exclude(quote, past.has_owner_declined
-                           ? declined_records_reason
-                           : "the task has effects, and stays with the agent whose answers it has");
+        if (past.has_owner_declined) {
+            exclude(quote, Obstacle{Obstacle::declined_records});
+        } else {
+            exclude(quote, "the task has effects, and stays with the agent whose answers it has");
+        }
     }
 }
 

@@ -14,14 +14,6 @@
 
 namespace starling::auction {
 
-// The reason in the quote of a worker that may not continue a task. Its own build follows.
-inline constexpr std::string_view other_build_reason = "the task is not accepted for its build ";
-
-// These also leave a task waiting for a person, if no other worker bids.
-inline constexpr std::string_view over_limit_reason = "the task has started afresh too often";
-inline constexpr std::string_view declined_records_reason =
-    "the task has effects, and the answers of an agent that has declined it";
-
 // How long a bid function may take for this task.
 [[nodiscard]] inline Duration bid_time(const TaskSpec& spec) {
     return spec.bid_within > Duration{0} ? spec.bid_within : limits::bid_within_default;

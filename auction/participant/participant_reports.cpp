@@ -70,9 +70,10 @@ ReportVerdict Participant::finish(const Award& award, Bytes result, Afterwards a
 
 ReportVerdict Participant::fail(const Award& award, const Fault& fault, Afterwards afterwards,
                                 Moment now, Effects& out) {
-    const bool runs = running(award) != nullptr;
+    Job* job = running(award);
+    if (job != nullptr && members_.has_level_17()) job->name.tag = cut_text(fault.tag);
     free_worker(award, afterwards, now.boot_time);
-    if (!runs) return ReportVerdict::unknown_task;
+    if (job == nullptr) return ReportVerdict::unknown_task;
     Report failure{.result = {}, .reason = fault.kind, .fault = fault};
     failure.fault.reason = cut_text(fault.reason);
     report(award.task, std::move(failure), now, out);

@@ -79,7 +79,10 @@ void Quoter::on_wanted(const NodeId& from, const QuoteWanted& message, const Quo
         CodeVerdict verdict = roster_.verdict_on(worker.profile, spec.skill, bound);
         quotes.back().starts_afresh = verdict.starts_afresh;
         quotes.back().is_over_limit = verdict.is_over_limit;
-        if (verdict.objection && quotes.back().is_candidate) {
+        const bool objects = verdict.objection && quotes.back().is_candidate;
+        if (members_.has_level_17())
+            quotes.back().obstacle = objects ? verdict.obstacle : Obstacle{};
+        if (objects) {
             quotes.back().outcome = BidOutcome::unmatched;
             quotes.back().price.reason = std::move(*verdict.objection);
             quotes.back().is_candidate = false;

@@ -120,7 +120,8 @@ CodeVerdict Roster::verdict_on(const Profile& worker, const std::string& skill,
     const WorkerCode& code = worker.code;
     const auto afresh_if = [&](bool may) -> CodeVerdict {
         if (may && worker.owns_tasks) return {.starts_afresh = true};
-        return {cut_text(std::string(other_build_reason) + code.build)};
+        const Obstacle obstacle{Obstacle::other_build, code.build};
+        return {.objection = obstacle.reason(), .obstacle = obstacle};
     };
     const Acceptances& accepted = acceptances_of(skill);
     const RecordSet records{bound.offered_ms, ownership.fresh_starts};

@@ -100,6 +100,7 @@ struct CodeVerdict {
     std::optional<std::string> objection{};  // why the worker may not take the task
     bool starts_afresh = false;
     bool is_over_limit = false;  // see Quote
+    Obstacle obstacle{};
 };
 
 class Roster {

@@ -45,6 +45,11 @@ public:
     void left(const NodeId& node);
     void lag(const NodeId& node, bool behind);  // with its disk or loop
 
+    void use_level_17() { has_level_17_ = true; }
+
+    // Whether all members know the fields of that level.
+    [[nodiscard]] bool has_level_17() const { return has_level_17_; }
+
     [[nodiscard]] const NodeId& self() const { return self_; }
 
     [[nodiscard]] Boot boot() const { return boot_; }
@@ -133,6 +138,7 @@ private:
     NodeId self_;
     Boot boot_;
     BootTime settled_;
+    bool has_level_17_ = false;
     std::shared_ptr<NodeInterner> numbers_;
     std::vector<std::int32_t> boots_;          // by number, of those alive: how far from boot_
     std::map<std::uint32_t, Boot> far_boots_;  // by number: those that do not fit there

@@ -334,7 +334,8 @@ struct Attempt {
 // At most limits::name_bytes of a text that somebody wrote, cut between two characters.
 [[nodiscard]] std::string cut_text(std::string text);
 
-// The reason of a suspended attempt that had a result. If the task runs again, it was rejected.
+// A suspended attempt has a reason only if it had a result. If the task runs again, that was
+// rejected.
 inline constexpr std::string_view checked_reason = "its result went to the check";
 
 [[nodiscard]] constexpr bool is_decline(AttemptEnd end) {

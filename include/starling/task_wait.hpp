@@ -177,13 +177,16 @@ namespace calls {
     const Award& award, const Value& result, const std::optional<RunChoices>& choices);
 [[nodiscard]] STARLING_EXPORT Request<TaskReport> fail_run(
     const Award& award, const RunFailure& failure, const std::optional<RunChoices>& choices = {});
+// The attempt keeps the first 256 bytes of `tag`, unless an upgrade from 0.4.0 is unfinished.
 [[nodiscard]] STARLING_EXPORT Request<TaskReport> decline_run(
-    const Award& award, const std::string& reason, const std::optional<RunChoices>& choices);
+    const Award& award, const std::string& reason, const std::optional<RunChoices>& choices,
+    const std::string& tag = {});
 
 // Like decline_run, but no worker of this agent name gets the task again before a requeue. If no
 // other worker bids for the task, it is dead-lettered with this reason.
 [[nodiscard]] STARLING_EXPORT Request<TaskReport> decline_for_good(
-    const Award& award, const std::string& reason, const std::optional<RunChoices>& choices = {});
+    const Award& award, const std::string& reason, const std::optional<RunChoices>& choices = {},
+    const std::string& tag = {});
 
 // Recording the same value again succeeds. Error step_repeated: the name has another value.
 [[nodiscard]] STARLING_EXPORT Request<TaskReport> record_step(

@@ -120,13 +120,14 @@ Request<TaskReport> fail_run(const Award& award, const RunFailure& failure,
 }
 
 Request<TaskReport> decline_run(const Award& award, const std::string& reason,
-                                const std::optional<RunChoices>& choices) {
-    return detail::request_of(node::TaskDeclineAsk{award, reason, choices});
+                                const std::optional<RunChoices>& choices, const std::string& tag) {
+    return detail::request_of(node::TaskDeclineAsk{award, reason, choices, false, tag});
 }
 
 Request<TaskReport> decline_for_good(const Award& award, const std::string& reason,
-                                     const std::optional<RunChoices>& choices) {
-    return detail::request_of(node::TaskDeclineAsk{award, reason, choices, true});
+                                     const std::optional<RunChoices>& choices,
+                                     const std::string& tag) {
+    return detail::request_of(node::TaskDeclineAsk{award, reason, choices, true, tag});
 }
 
 Request<TaskStep> task_step(const std::string& id, const std::string& name) {

@@ -38,7 +38,22 @@ TEST_CASE("a round asks up to 1,024 nodes if workers bid, and otherwise 64", "[a
     CHECK(round.silent().size() == asked);
     QuoteTable shown = round.rank({}).table;
     merge_notes(shown);
-    CHECK(table_from(stored_table(shown)).rows.at(0).price.reason == reason);
+    CHECK(table_from(stored_table(shown, true)).rows.at(0).price.reason == reason);
+}
+
+TEST_CASE("a table keeps an obstacle in a field, or at level 16 in its reason", "[auction][bids]") {
+    const Obstacle obstacle =
+        GENERATE(Obstacle{}, Obstacle{Obstacle::other_build, "b2"}, Obstacle{Obstacle::over_limit},
+                 Obstacle{Obstacle::declined_records});
+    const bool has_field = GENERATE(false, true);
+    Quote row{.worker = {}, .outcome = BidOutcome::unmatched, .obstacle = obstacle};
+    row.price.reason =
+        has_field ? Obstacle{Obstacle::other_build, "b3"}.reason() : obstacle.reason();
+    QuoteTable shown{.rows = {row}, .nodes_asked = 1, .nodes_unasked = 1};
+    merge_notes(shown);
+    const Quote read = table_from(stored_table(shown, has_field)).rows.at(0);
+    CHECK(read.obstacle.has_value() == has_field);
+    CHECK(obstacle_of(read) == obstacle);
 }
 
 TEST_CASE("rounds with many nodes or large payloads leave room for fewer", "[auction][bids]") {

@@ -36,7 +36,7 @@ inline Outcomes outcomes(const std::vector<BidEntry>& bids) {
 }
 
 struct Mesh : Village {
-    Mesh() : Village(3) {
+    explicit Mesh(Levels release = release_levels()) : Village(3, false, release) {
         REQUIRE(run_until([&] { return node(0).ready() && node(1).ready() && node(2).ready(); }));
     }
 

@@ -69,7 +69,8 @@ struct Run : Assignment {
 
 // Of four nodes, the first three are the voters. The node that offers a task coordinates it.
 struct Mesh : Village {
-    explicit Mesh(std::size_t count = 4) : Village(count, false), size(count) {
+    explicit Mesh(std::size_t count = 4, Levels release = release_levels())
+        : Village(count, false, release), size(count) {
         reads_slowly = true;
         for (std::size_t i = 0; i < size; ++i) await_ready(i);
     }

@@ -1,7 +1,7 @@
 #include "node/services/tasks/divergence.hpp"
 
-#include "auction/messages/quote_messages.hpp"
 #include "auction/steps/call_pattern.hpp"
+#include "auction/task/view.hpp"
 #include "base/characters.hpp"
 
 #include <algorithm>
@@ -9,6 +9,8 @@
 
 namespace starling::node {
 namespace {
+
+using auction::Obstacle;
 
 constexpr std::size_t diverged_names_max = 32;
 constexpr std::size_t diverged_next_bytes = 2048;
@@ -35,20 +37,21 @@ std::optional<Divergence> shown_stop(const Bytes& stored) {
 }
 
 // The option for a build that the task does not pass to by default. Its quote has named it.
-std::string option_for_other_agent(const TaskInfo& task) {
+std::string option_for_other_agent(const auction::QuoteTable& bids, const std::string& owner) {
     std::string option;
-    for (const BidEntry& bid : task.bids) {
-        const std::size_t at = bid.reason.find(auction::other_build_reason);
-        if (at == std::string::npos) continue;
-        if (bid.agent == task.owner->agent) return {};
-        option = " --to " + shell_word(bid.reason.substr(at + auction::other_build_reason.size()));
+    for (const auction::Quote& bid : bids.rows) {
+        const Obstacle obstacle = obstacle_of(bid);
+        if (obstacle.kind != Obstacle::other_build) continue;
+        if (bid.worker.agent == owner) return {};
+        option = " --to " + shell_word(obstacle.build);
     }
     return option;
 }
 
-bool has_bid_reason(const TaskInfo& task, std::string_view text, const std::string& agent = {}) {
-    return std::ranges::any_of(task.bids, [&](const BidEntry& bid) {
-        return (agent.empty() || bid.agent == agent) && bid.reason.find(text) != std::string::npos;
+bool has_obstacle(const auction::QuoteTable& bids, Obstacle::Kind kind,
+                  const std::string& agent = {}) {
+    return std::ranges::any_of(bids.rows, [&](const auction::Quote& bid) {
+        return (agent.empty() || bid.worker.agent == agent) && obstacle_of(bid).kind == kind;
     });
 }
 
@@ -81,19 +84,19 @@ std::string accept_command(const std::string& task, const std::string& option,
 }
 
 std::optional<Divergence> shown_divergence(const TaskInfo& task, const auction::Binding& binding,
-                                           const Bytes& stop) {
+                                           const auction::QuoteTable& bids, const Bytes& stop) {
     if (task.state != TaskState::waiting || task.why != name_of(auction::WaitReason::diverged))
         return std::nullopt;
-    if (task.owner && has_bid_reason(task, auction::declined_records_reason)) {
+    if (task.owner && has_obstacle(bids, Obstacle::declined_records)) {
         return Divergence{
             .reason = "the agent " + printable(task.owner->agent) +
                       " has declined it after an effect, and no other may continue its answers",
             .next = accept_command(task.id, "--afresh", "to start over, and repeat its effects")};
     }
     if (!task.owner || !binding.stopped_by.empty()) return shown_stop(stop);
-    const std::string to = option_for_other_agent(task);
-    if (has_bid_reason(task, auction::over_limit_reason) &&
-        !has_bid_reason(task, auction::other_build_reason, task.owner->agent)) {
+    const std::string to = option_for_other_agent(bids, task.owner->agent);
+    if (has_obstacle(bids, Obstacle::over_limit) &&
+        !has_obstacle(bids, Obstacle::other_build, task.owner->agent)) {
         return Divergence{.reason =
                               "it has started afresh four times, and no worker of its last "
                               "agent, " +

@@ -3,6 +3,7 @@
 // Pure functions, thread safe.
 #pragma once
 
+#include "auction/bidding/bids.hpp"
 #include "auction/steps/step_log.hpp"
 #include "node/calls/work.hpp"
 
@@ -22,9 +23,10 @@ namespace starling::node {
 [[nodiscard]] std::string accept_command(const std::string& task, const std::string& option,
                                          const std::string& name, const std::string& when);
 
-// `stop` is the last one in the task's log, and `task` has its owner and its bids.
+// `stop` is the last one in the task's log, and `task` has its owner.
 [[nodiscard]] std::optional<Divergence> shown_divergence(const TaskInfo& task,
                                                          const auction::Binding& binding,
+                                                         const auction::QuoteTable& bids,
                                                          const Bytes& stop);
 
 [[nodiscard]] Value diverged_event_data(const auction::Record& task, const std::string& worker,

@@ -269,7 +269,8 @@ const Bytes& position_for(const auction::Record& task, const auction::HeadPtr& h
     return head == nullptr || head->position.empty() ? task.spec.position : head->position;
 }
 
-void show_log(TaskInfo& info, const auction::LogEntries& entries, const auction::Binding& binding) {
+void show_log(TaskInfo& info, const auction::LogEntries& entries, const auction::Binding& binding,
+              const auction::QuoteTable& bids) {
     const CallHistory history(entries, 0);
     std::vector<std::pair<const auction::LogEntry*, std::string>> shown;
     for (const auction::LogEntry& entry : entries) {
@@ -303,7 +304,7 @@ void show_log(TaskInfo& info, const auction::LogEntries& entries, const auction:
         info.steps.push_back(is_call ? shown_call(history, name) : shown_step(*entry));
     }
     if (info.state == TaskState::done) return;
-    info.diverged = shown_divergence(info, binding, history.divergence());
+    info.diverged = shown_divergence(info, binding, bids, history.divergence());
     info.failed_step = history.last_failure().step;
     info.traceback = history.last_failure().traceback;
 }

@@ -42,7 +42,8 @@ void add_log(Assignment& assignment, const auction::Assignment& awarded,
 [[nodiscard]] const Bytes& position_for(const auction::Record& task, const auction::HeadPtr& head);
 
 // Fills in the last steps, and where the task has failed. `entries` may be only the end of its log.
-void show_log(TaskInfo& info, const auction::LogEntries& entries, const auction::Binding& binding);
+void show_log(TaskInfo& info, const auction::LogEntries& entries, const auction::Binding& binding,
+              const auction::QuoteTable& bids);
 
 // The last result under this name, unless the task has forgotten it.
 [[nodiscard]] std::optional<TaskStep> step_named(const auction::LogEntries& entries,

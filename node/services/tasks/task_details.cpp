@@ -84,7 +84,7 @@ void TaskService::tell_details(const Details& details, const auction::LogEntries
     const bool is_unread = entries.empty() && shown.view->log.segments > 0;
     if (wanted == Wanted::task || wanted == Wanted::dead_letter) {
         TaskInfo info = shown_info(shown);
-        show_log(info, entries, shown.view->log.binding);
+        show_log(info, entries, shown.view->log.binding, latest_bids(*shown.view));
         show_fresh_starts(info, shown.view->attempts, whole);
         ordered_.describe(info, turn);
         info.partial = info.partial || is_unread;

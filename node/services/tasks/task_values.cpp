@@ -31,6 +31,7 @@ TaskAttempt shown_attempt(const auction::Attempt& attempt) {
     shown.outcome = attempt.refused ? "refused_stale" : std::string(name_of(attempt.end));
     shown.reason = attempt.reason;
     shown.worker = attempt.worker.agent;
+    shown.tag = attempt.worker.tag;
     shown.executed = attempt.executed;
     shown.awarded_ms = attempt.started_ms;
     if (attempt.ended_ms > attempt.started_ms) {
@@ -375,6 +376,14 @@ BidTable public_table(const auction::QuoteTable& table) {
     return shown;
 }
 
+auction::QuoteTable latest_bids(const auction::TaskView& view) {
+    ByteView stored = view.bids;
+    for (const auction::Attempt& attempt : view.attempts) {
+        if (stored.empty()) stored = attempt.bids;
+    }
+    return auction::table_from(stored);
+}
+
 TaskInfo shown_info(const auction::Shown& shown) {
     const auction::TaskView& view = *shown.view;
     TaskInfo info = info_of(view);
@@ -385,11 +394,7 @@ TaskInfo shown_info(const auction::Shown& shown) {
     if (shown.record) info.offer = offer_of(shown.record->spec);
     if (info.offer) info.key = info.offer->key;
     info.payload_gone = shown.record && shown.record->spec.payload.empty();
-    ByteView stored = view.bids;
-    for (const auction::Attempt& attempt : view.attempts) {
-        if (stored.empty()) stored = attempt.bids;
-    }
-    BidTable table = public_table(auction::table_from(stored));
+    BidTable table = public_table(latest_bids(view));
     info.bids = std::move(table.bids);
     info.bids_omitted = table.omitted;
     return info;
@@ -454,7 +459,7 @@ TaskOffer offer_of(const auction::TaskSpec& spec) {
     if (!spec.payload.empty()) offer.payload = detail::unpacked(spec.payload);
     offer.key = spec.local_key.value_or(spec.key);
     offer.quorum = !spec.local_key;
-    // The choice is not stored, and a client of 0.3.0 could not decode `not_given`.
+    // The choice is not stored.
     offer.if_dead = spec.key.empty() ? IfDead::restart : IfDead::keep;
     offer.estimate = spec.estimate;
     offer.priority = spec.priority;

@@ -51,6 +51,7 @@ namespace starling::node {
 [[nodiscard]] TaskInfo info_of(const auction::TaskView& view);
 // With its result and its offer. REQUIRES: `shown` has a view.
 [[nodiscard]] TaskInfo shown_info(const auction::Shown& shown);
+[[nodiscard]] auction::QuoteTable latest_bids(const auction::TaskView& view);
 [[nodiscard]] BidTable public_table(const auction::QuoteTable& table);
 // The known part of a task whose record is elsewhere.
 [[nodiscard]] TaskInfo info_of(const TaskId& task, TaskState state);

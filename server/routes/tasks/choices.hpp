@@ -21,12 +21,10 @@ inline constexpr Field diverged_field{
     "diverged",
     "stops the task: the `call`, `recorded` and `next` of the `stop` that `/admit` has returned",
     Field::object};
-inline constexpr Field report_field{
-    "diverged", "only workers of release 0.3.0 send this, and the node discards it", Field::object};
 
 // Nothing if the request has no `choices`.
 [[nodiscard]] std::optional<RunChoices> choices_in(Fields& in);
-// The same for a request that ends a run, and may have `diverged`.
-[[nodiscard]] std::optional<RunChoices> last_choices_in(Fields& in);
+// The same for a decline, which may have `diverged`.
+[[nodiscard]] std::optional<RunChoices> decline_choices_in(Fields& in);
 
 }  // namespace starling::cli

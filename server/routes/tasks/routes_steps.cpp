@@ -211,7 +211,7 @@ void post_task_await(Node& node, const HttpRequest& request, const Exchange& exc
 void post_task_suspension(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     const Award award = award_in(in, request, "/suspend");
-    const auto choices = last_choices_in(in);
+    const auto choices = choices_in(in);
     const std::vector<std::string> names = in.texts("names");
     const auto wait = nested_object_in(in, "wait", task_wait_in);
     const bool hands_over = choices && names.empty() && !wait;
@@ -374,7 +374,6 @@ const std::vector<Route> step_route_table{
      {epoch_field,
       choices_field,
       replayed_field,
-      report_field,
       {"names", "the open waits; with choices and no wait at all, the task runs again at once",
        Field::texts},
       {"wait", "instead of names: a wait to open, with the fields of `/wait` except `epoch`",
@@ -420,7 +419,7 @@ std::optional<RunChoices> choices_in(Fields& in) {
     return in.has("choices") ? std::optional(std::move(sent)) : std::nullopt;
 }
 
-std::optional<RunChoices> last_choices_in(Fields& in) {
+std::optional<RunChoices> decline_choices_in(Fields& in) {
     auto sent = choices_in(in);
     auto diverged = nested_object_in(in, "diverged", divergence_in);
     if (diverged && !sent) sent.emplace();

@@ -17,6 +17,8 @@ using Catch::Contains;
 
 // One worker at a time serves the skill, on the node that is no voter.
 struct Shop : Mesh {
+    using Mesh::Mesh;
+
     Worker attach(const WorkerCode& code, const Map& changed = {}, std::size_t index = 3) {
         WorkerOptions options({"work"}, 4, code.agent.empty() ? "shop" : code.agent);
         options.build = code.build;
@@ -164,7 +166,7 @@ TEST_CASE("a revision passes tasks only between builds of one agent name", "[bui
 }
 
 TEST_CASE("an acceptance gives a competitor nothing unless it names the build", "[builds]") {
-    Shop shop;
+    Shop shop(4, {protocol, GENERATE(protocol, level_17)});
     shop.begin_with({"pay"});
     shop.deploy({"b", "rival"});
     shop.wake();

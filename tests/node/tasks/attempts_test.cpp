@@ -183,6 +183,29 @@ TEST_CASE("a drain with a skill leaves the session's other workers serving", "[n
     CHECK(mesh.answers(other_worker).empty());
 }
 
+TEST_CASE("a decline that quotes the reason of a diverged task is only a decline",
+          "[node][attempts]") {
+    Mesh mesh;
+    const std::string reason = auction::Obstacle{auction::Obstacle::declined_records}.reason();
+    mesh.serve(1, "picky").handler = [&](const Assignment& task) {
+        mesh.call(1, TaskDeclineAsk{task.award, "my subtask waits: " + reason});
+    };
+    mesh.start_task({.key = "a"});
+    mesh.work(6s);
+    CHECK(mesh.show("a").why == "all_declined");
+}
+
+TEST_CASE("an attempt keeps the tag of its decline from level 17", "[node][attempts]") {
+    const std::uint8_t level = GENERATE(protocol, level_17);
+    Mesh mesh({protocol, level});
+    mesh.serve(1, "picky").handler = [&](const Assignment& task) {
+        mesh.call(1, TaskDeclineAsk{task.award, "too big", {}, false, "b1/order"});
+    };
+    mesh.start_task({.key = "a"});
+    mesh.work(6s);
+    CHECK(mesh.show("a", 2).attempts.at(0).tag == (level == level_17 ? "b1/order" : ""));
+}
+
 TEST_CASE("a handler that declines is excluded for a minute, at no cost", "[node][attempts]") {
     Mesh mesh;
     Worker& picky = mesh.serve(1, "picky");
