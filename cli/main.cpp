@@ -1,5 +1,4 @@
 #include "cli/arguments.hpp"
-#include "cli/client/node_release.hpp"
 #include "cli/client/remote.hpp"
 #include "cli/init_process.hpp"
 #include "cli/terminal.hpp"
@@ -77,7 +76,7 @@ int run(const std::vector<std::string>& arguments) {
     if (call->verbose) note_options(*call, terminal);
     if (const auto named = name_agent_by_token(*call); !named)
         return failed(named.error(), terminal);
-    const auto exit = carry_out_with_release_check(*call, terminal);
+    const auto exit = carry_out(*call, terminal);
     if (!exit) return failed(exit.error(), terminal);
     if (std::cout.good() || has_reader_left()) return static_cast<int>(*exit);
     return failed(

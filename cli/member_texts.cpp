@@ -236,6 +236,8 @@ std::string status_text(const Value& status, const std::string& rules) {
         {"journal",
          "oldest unsynced batch " + age_text(status, "oldest_batch_ms") + free_text(status)},
     };
+    if (const std::string release = text_at(status, "version"); !release.empty())
+        rows.push_back({"version", printable(release)});
     if (flag_at(status, "needs_recovery")) {
         rows.push_back({"advice",
                         "too many voters lost or restored their disks: run starling "

@@ -43,8 +43,8 @@ struct ConnectOptions {
 };
 
 // The node must be at least as new as the library. Errors: no_node, several_nodes,
-// node_not_found, dev_not_running, address_unsupported, node_unreachable, node_too_old,
-// version_mismatch, too_many_connections, timed_out.
+// node_not_found, dev_not_running, address_unsupported, node_unreachable, version_mismatch,
+// too_many_connections, timed_out.
 [[nodiscard]] STARLING_EXPORT Result<Node> connect(ConnectOptions options = {});
 
 }  // namespace starling

@@ -79,11 +79,6 @@ STARLING_EXPORT void forget_killed_nodes();
 // Fails with version_mismatch unless this library can serve a client with this layout.
 [[nodiscard]] STARLING_EXPORT Result<void> check_client_layout(const std::string& layout);
 
-// Fails with node_too_old unless this library supports the node whose response to GET /v1/status is
-// `status`. The message calls the node `place`.
-[[nodiscard]] STARLING_EXPORT Result<void> check_node_release(const Value& status,
-                                                              const std::string& place);
-
 // Returns a second handle of an embedded node, whose handlers another thread runs.
 [[nodiscard]] STARLING_EXPORT Node node_for_server(Node& node);
 

@@ -73,6 +73,8 @@ struct STARLING_EXPORT Status {
 
     std::uint32_t routed_links = 0;  // of `links`, those that pass through other members
     bool has_map = false;            // direct links do not suffice, so members share their hops
+
+    std::string version{};  // the node's release, such as "0.5.0"
 };
 
 // One page of a listing, in the order of ids.

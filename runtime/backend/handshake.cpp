@@ -108,16 +108,6 @@ Result<HandshakeResponse> ask_over_http(const Descriptor& socket, const std::str
                    "check that it is running: starling status");
 }
 
-// A node that does not send its status passes, so that the caller reports its refusal.
-Result<void> check_release_at(const std::string& path, BootTime deadline) {
-    const auto status = dial_node(path).and_then([&](const std::shared_ptr<Descriptor>& socket) {
-        return ask_over_http(*socket, path, deadline,
-                             "GET /v1/status HTTP/1.1\r\nHost: starling\r\n\r\n");
-    });
-    if (!status || !status->head.starts_with("HTTP/1.1 200 ")) return {};
-    return detail::check_node_release(status->document, "unix:" + path);
-}
-
 }  // namespace
 
 Result<std::shared_ptr<Descriptor>> dial_node(const std::string& path) {
@@ -160,11 +150,7 @@ Result<void> upgrade_to_frames(const Descriptor& socket, const std::string& path
             body.size(), body));
     if (!response) return tl::unexpected(response.error());
     if (response->head.starts_with("HTTP/1.1 101 ")) return {};
-    const Error refusal = refusal_of_upgrade(response->document, path);
-    if (refusal.name == "version_mismatch" || refusal.name == "route_unknown") {
-        if (auto supported = check_release_at(path, deadline); !supported) return supported;
-    }
-    return tl::unexpected(refusal);
+    return tl::unexpected(refusal_of_upgrade(response->document, path));
 }
 
 }  // namespace starling::io
@@ -178,16 +164,6 @@ Result<void> detail::check_client_layout(const std::string& layout) {
                                "{} (call layout {}, expected {})",
                                version(), Value(layout).json(), node::call_layouts.back()),
                    std::string(io::same_version_hint));
-}
-
-// A status has no version. Every node from release 0.3.0 on sends this member, and no earlier one.
-Result<void> detail::check_node_release(const Value& status, const std::string& place) {
-    if (!status["stalled_members"].is_null()) return {};
-    return failure(ErrorCode::failed, "node_too_old",
-                   fmt::format("the node at {} runs release 0.2.0 or earlier, and this client of "
-                               "release {} needs 0.3.0 or later",
-                               place, version()),
-                   "upgrade the node, or use a client of the node's release");
 }
 
 }  // namespace starling

@@ -18,8 +18,7 @@ namespace starling::io {
 // Returns a non-blocking socket. Errors: socket_path_too_long, node_unreachable.
 [[nodiscard]] Result<std::shared_ptr<Descriptor>> dial_node(const std::string& path);
 
-// Errors: node_too_old, version_mismatch, timed_out, connection_lost, answer_malformed, or the
-// node's refusal.
+// Errors: version_mismatch, timed_out, connection_lost, answer_malformed, or the node's refusal.
 [[nodiscard]] Result<void> upgrade_to_frames(const Descriptor& socket, const std::string& path,
                                              BootTime deadline);
 

@@ -15,8 +15,6 @@ starling_script_test(ending LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/ending_test.py)
 starling_script_test(finding LABELS cluster TIMEOUT 60
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/finding_test.py)
-starling_script_test(old_node LABELS cluster TIMEOUT 60
-  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/old_node_test.py)
 starling_script_test(machine LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/machine_test.py)
 starling_script_test(interface LABELS cluster TIMEOUT 120

@@ -163,33 +163,9 @@ TEST_CASE("a client of another version is refused", "[connect]") {
     CHECK_THAT(newer.message, Catch::Contains("0123"));
 }
 
-// The error of connect() at a node that refuses the client by this name, and has this status.
-Error refusal_by_node(const std::string& name, const Value& status) {
-    const TestPlace place;
-    HttpServer node =
-        must(HttpServer::listen(place / "s", [&](const HttpRequest& request, const Exchange& to) {
-            if (request.path == "/v1/status") return to.reply(status);
-            to.fail({ErrorCode::failed, name, "refused", "", Changed::no});
-        }));
-    auto client = std::async([&] {
-        const auto connected = connect({.node = place / "s", .timeout = patience});
-        return connected ? Error() : connected.error();
-    });
-    while (client.wait_for(0s) != std::future_status::ready) node.turn(5ms);
-    return client.get();
-}
-
-TEST_CASE("a client names a node that is older than release 0.3.0", "[connect]") {
-    const Value old = Value::Map{{"ready", true}};
-    const Error too_old = refusal_by_node("version_mismatch", old);
-    CHECK(too_old.name == "node_too_old");
-    CHECK_THAT(too_old.message,
-               Catch::Contains("0.2.0 or earlier") && Catch::Contains(std::string(version())));
-    CHECK(refusal_by_node("route_unknown", old).name == "node_too_old");
-    CHECK(refusal_by_node("too_many_connections", old).name == "too_many_connections");
-
-    const Value supported = Value::Map{{"stalled_members", Value::List{}}};
-    CHECK(refusal_by_node("version_mismatch", supported).name == "version_mismatch");
+TEST_CASE("the status has the node's version", "[connect]") {
+    ServedAlone served;
+    CHECK(must(client_of(served).status().wait(patience)).version == version());
 }
 
 TEST_CASE("connecting to a silent or missing socket names the cause", "[connect]") {

@@ -6,6 +6,7 @@
 #include "node/kit/departures.hpp"
 #include "node/kit/voting.hpp"
 #include "node/routes/router.hpp"
+#include <starling/version.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -131,6 +132,7 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
     }
     answer.id = gossip_.id().hex();
     answer.name = facts.name;
+    answer.version = version();
     answer.mesh = genesis_.mesh_id().hex();
     answer.mesh_name = genesis_.name;
     answer.boot = facts.boot.value;
