@@ -98,6 +98,13 @@ class Scripts(unittest.TestCase):
                 self.assertIn(f"-DSTARLING_LOOSE={loose}\n", self.calls.read_text())
                 self.calls.unlink()
 
+    def test_the_demo_builds_only_its_own_program(self):
+        self.fake("cmake", "echo '  \"release\" - Optimized build'")
+        (self.copy / "scripts/setup").write_text("#!/bin/sh\n")
+        with mock.patch.dict(os.environ, STARLING_PROGRAM=""):
+            self.assertIn("build/release/demo/starling", self.run_script("demo").stderr)
+        self.assertIn("--target starling_demo\n", self.calls.read_text())
+
     def test_the_demo_refuses_a_program_that_is_missing_instead_of_building_one(self):
         with mock.patch.dict(os.environ, STARLING_PROGRAM="/nowhere/starling"):
             done = self.run_script("demo")
