@@ -92,6 +92,7 @@ target_sources(starling_runtime PRIVATE
   os/address.cpp
   os/birthplace.cpp
   os/clocks.cpp
+  os/curve_pair.cpp
   os/datagram_socket.cpp
   os/descriptor.cpp
   os/lan_group.cpp
@@ -99,7 +100,6 @@ target_sources(starling_runtime PRIVATE
   os/poller.cpp
   os/tcp_stream.cpp
   os/thread.cpp
-  os/zmq_socket.cpp
   transport/allow_list.cpp
   transport/bundle.cpp
   transport/disturbances.cpp
@@ -115,6 +115,7 @@ target_sources(starling_runtime PRIVATE
   transport/relay_guest.cpp
   transport/relay_host.cpp
   transport/resolver.cpp
+  transport/sockets.cpp
   transport/splice.cpp
   transport/transport.cpp
   transport/ways.cpp

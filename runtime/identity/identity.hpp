@@ -20,7 +20,7 @@
 #include "base/effects.hpp"
 #include "base/ids.hpp"
 #include "base/moment.hpp"
-#include "runtime/os/zmq_socket.hpp"
+#include "runtime/os/curve_pair.hpp"
 #include <starling/error.hpp>
 
 #include "journal/journal.hpp"

@@ -21,7 +21,7 @@
 #include "base/bytes.hpp"
 #include "base/ids.hpp"
 #include "runtime/identity/invitation_line.hpp"
-#include "runtime/os/zmq_socket.hpp"
+#include "runtime/os/curve_pair.hpp"
 
 #include <array>
 #include <optional>

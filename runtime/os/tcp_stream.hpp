@@ -30,7 +30,7 @@ namespace starling::io {
 // The socket becomes writable when the connection has been made or has failed.
 [[nodiscard]] tl::expected<Descriptor, int> begin_dial(const Endpoint& to);
 
-// Sends without delay, and notices a silent peer as ZeroMQ's sockets do (zmq_socket.hpp).
+// Sends without delay, and notices a silent peer as ZeroMQ's sockets do (set_link_options).
 void tune_as_link(int socket);
 
 // These three do not wait, and fail when the connection has ended. receive_now() appends up to

@@ -10,11 +10,7 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <cerrno>
-#include <cstdint>
-#include <cstring>
-#include <string>
 #include <system_error>
 #include <utility>
 #include <vector>
@@ -28,11 +24,6 @@ constexpr std::size_t room_needed = 4;  // descriptors
 constexpr Duration shut_for = 100ms;    // at least
 constexpr Duration handshakes_reviewed_every = 250ms;
 constexpr int failures_per_turn = 100'000;
-
-std::string next_address() {
-    static std::atomic<std::uint64_t> count{0};
-    return "inproc://door-" + std::to_string(++count);
-}
 
 Descriptor new_reserve() {
     return Descriptor(::open("/dev/null", O_RDONLY | O_CLOEXEC));
@@ -67,29 +58,20 @@ bool is_shortage(int error) {
 
 }  // namespace
 
-bool DoorKeeper::watch(const Socket& socket, int listener) {
+void DoorKeeper::watch(zmq::socket_t& socket, int listener) {
     reserve_ = new_reserve();
-    const std::string address = next_address();
-    if (!reserve_.is_open() || !has_room()) return false;
-    const int events = ZMQ_EVENT_ACCEPT_FAILED | ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED;
-    if (zmq_socket_monitor(socket.get(), address.c_str(), events) != 0) return false;
-    monitor_ = Socket(context_, ZMQ_PAIR);
-    if (!monitor_.valid()) return false;
-    monitor_.set(ZMQ_RCVHWM, 0);
-    monitor_.set(ZMQ_LINGER, 0);
-    if (zmq_connect(monitor_.get(), address.c_str()) != 0) return false;
+    if (!reserve_.is_open() || !has_room()) throw zmq::error_t();
+    monitor_.emplace(context_, socket,
+                     ZMQ_EVENT_ACCEPT_FAILED | ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED);
     listener_ = listener;
-    poller_.add(monitor_.fd(), Interest::readable, *this);
+    poller_.add(monitor_->fd(), Interest::readable, *this);
     stirred_ = true;
-    return true;
 }
 
-// The order matters: see PushSocket.
-void DoorKeeper::stop(const Socket& socket) {
-    if (listener_ >= 0) poller_.remove(monitor_.fd());
+void DoorKeeper::stop() {
+    if (listener_ >= 0) poller_.remove(monitor_->fd());
     listener_ = -1;
-    if (socket.valid()) zmq_socket_monitor(socket.get(), nullptr, 0);
-    monitor_.close();
+    monitor_.reset();
 }
 
 std::optional<std::size_t> DoorKeeper::step(BootTime now) {
@@ -118,29 +100,19 @@ std::optional<std::size_t> DoorKeeper::step(BootTime now) {
     return sent;
 }
 
-void DoorKeeper::on_message(Message& message) {
+void DoorKeeper::on_message(zmq::message_t& message) {
     if (callers_.empty()) return;
-    callers_.erase(zmq_msg_get(message.get(), ZMQ_SRCFD));
+    callers_.erase(zmq_msg_get(message.handle(), ZMQ_SRCFD));
 }
 
 // Notes the callers that come and go before it.
 std::optional<int> DoorKeeper::next_failure(BootTime now) {
-    while (true) {
-        Message event;
-        while (!monitor_.receive(event)) {
-            if ((monitor_.events() & ZMQ_POLLIN) == 0) return std::nullopt;
-        }
-        Message address;
-        [[maybe_unused]] const bool second_part = monitor_.receive(address);
-        std::uint16_t number = 0;
-        int value = 0;  // an errno, or a descriptor
-        if (event.size() < sizeof number + sizeof value) return 0;
-        std::memcpy(&number, event.data(), sizeof number);
-        std::memcpy(&value, event.data() + sizeof number, sizeof value);
-        if (number == ZMQ_EVENT_ACCEPT_FAILED) return value;
-        callers_.erase(value);
-        if (number == ZMQ_EVENT_ACCEPTED) callers_.emplace(value, now);
+    while (const auto event = monitor_->next()) {
+        if (event->number == ZMQ_EVENT_ACCEPT_FAILED) return event->value;
+        callers_.erase(event->value);
+        if (event->number == ZMQ_EVENT_ACCEPTED) callers_.emplace(event->value, now);
     }
+    return std::nullopt;
 }
 
 // I3. ZeroMQ reports the end of a connection before it closes the descriptor. So a copy is that of

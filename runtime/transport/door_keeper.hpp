@@ -19,7 +19,7 @@
 #include "base/moment.hpp"
 #include "runtime/os/descriptor.hpp"
 #include "runtime/os/poller.hpp"
-#include "runtime/os/zmq_socket.hpp"
+#include "runtime/transport/sockets.hpp"
 
 #include <cstddef>
 #include <map>
@@ -32,18 +32,19 @@ public:
     static constexpr std::size_t slow_handshakes_max = 128;
     static constexpr Duration usual_handshake = std::chrono::seconds{3};
 
-    DoorKeeper(const Context& context, Poller& poller) : context_(context), poller_(poller) {}
+    DoorKeeper(zmq::context_t& context, Poller& poller) : context_(context), poller_(poller) {}
 
-    // Looks after a socket that is about to be bound to `listener`.  False: errno says why not.
-    [[nodiscard]] bool watch(const Socket& socket, int listener);
+    // Looks after a socket that is about to be bound to `listener`. Throws zmq::error_t if the
+    // process has too few descriptors.
+    void watch(zmq::socket_t& socket, int listener);
     // Before the socket is closed.
-    void stop(const Socket& socket);
+    void stop();
 
     // How many callers were sent away just now; nothing: the door stays as it is, or opens.
     [[nodiscard]] std::optional<std::size_t> step(BootTime now);
 
     // A message came, so the handshake of its connection is over.
-    void on_message(Message& message);
+    void on_message(zmq::message_t& message);
 
     // When step() has to look whether it may open, or has to end handshakes.
     [[nodiscard]] std::optional<BootTime> next_deadline() const {
@@ -62,9 +63,9 @@ private:
     void open();
     [[nodiscard]] std::size_t shut(BootTime now);
 
-    const Context& context_;
+    zmq::context_t& context_;
     Poller& poller_;
-    Socket monitor_;
+    std::optional<SocketMonitor> monitor_;
     int listener_ = -1;                 // the socket's
     Descriptor reserve_;                // given up for a moment to take callers
     std::optional<BootTime> opens_at_;  // the door is shut

@@ -11,15 +11,15 @@ constexpr std::uint8_t last_fragment = 2;
 
 }  // namespace
 
-Message fragment_of(const LinkQueue::Part& part) {
-    const ByteView whole = part.frame->message.view();
+zmq::message_t fragment_of(const LinkQueue::Part& part) {
+    const ByteView whole = view_in(part.frame->message);
     node::FrameHeader header = node::read_header(whole).value_or(node::FrameHeader{});
     header.kind = wrapper_kind;
     const int flags = (part.offset == 0 ? first_fragment : 0) | (part.is_last ? last_fragment : 0);
     const std::array<std::uint8_t, 4> place = {0, 0, static_cast<std::uint8_t>(part.frame->lane),
                                                static_cast<std::uint8_t>(flags)};
-    Message message(node::fragment_overhead + part.size);
-    const std::span room(message.data(), message.size());
+    zmq::message_t message(node::fragment_overhead + part.size);
+    const std::span room(message.data<std::uint8_t>(), message.size());
     copy_into(room, node::header_bytes(header));
     copy_into(room.subspan(limits::frame_header_bytes), place);
     copy_into(room.subspan(node::fragment_overhead), whole.subspan(part.offset, part.size));

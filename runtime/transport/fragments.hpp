@@ -25,7 +25,7 @@ namespace starling::io {
 
 using LinkQueue = node::Lanes<QueuedFrame>;
 
-[[nodiscard]] Message fragment_of(const LinkQueue::Part& part);
+[[nodiscard]] zmq::message_t fragment_of(const LinkQueue::Part& part);
 
 [[nodiscard]] bool is_fragment(ByteView message);
 

@@ -4,7 +4,6 @@
 #include "runtime/os/tcp_stream.hpp"
 #include "runtime/transport/bundle.hpp"
 
-#include <array>
 #include <cerrno>
 #include <cstring>
 #include <optional>
@@ -15,14 +14,14 @@ namespace {
 
 // Hidden among the draft options of zmq.h, honoured by the library: without a handler nobody gets
 // in.
-constexpr int zap_enforce_domain = 93;
+constexpr zmq::sockopt::integral_option<93, int, true> zap_enforce_domain;
 
 constexpr int callers_waiting = 4096;
 constexpr std::size_t inlet_turn_bytes = 4U << 20U;  // and one frame more
 
-// Without an allocation, since it runs for every frame.
-std::optional<NodeId> node_of(Message& message) {
-    const char* text = zmq_msg_gets(message.get(), "User-Id");
+// Without an allocation, since it runs for every frame. message_t::gets() would throw for no id.
+std::optional<NodeId> node_of(zmq::message_t& message) {
+    const char* text = zmq_msg_gets(message.handle(), "User-Id");
     NodeId node;
     if (text == nullptr || !read_hex(text, node.bytes)) return std::nullopt;
     return node;
@@ -37,35 +36,31 @@ tl::unexpected<Error> cannot_listen(const std::string& address, int error) {
                           : "choose an address of this machine with --bind");
 }
 
-std::string last_endpoint(const Socket& socket) {
-    std::array<char, 256> text{};
-    std::size_t size = text.size();
-    if (zmq_getsockopt(socket.get(), ZMQ_LAST_ENDPOINT, text.data(), &size) != 0) return {};
-    return std::string(text.data()).substr(std::strlen("tcp://"));
-}
-
 }  // namespace
 
-Inlet::Inlet(Context& context, Poller& poller)
+Inlet::Inlet(zmq::context_t& context, Poller& poller)
     : poller_(poller),
       handler_(context, allowed_),
-      socket_(context, ZMQ_PULL),
+      socket_(context, zmq::socket_type::pull),
       door_keeper_(context, poller) {}
 
-Result<std::unique_ptr<Inlet>> Inlet::open(Context& context, Poller& poller, const CurvePair& own,
-                                           const std::string& bind) {
-    std::unique_ptr<Inlet> inlet(new Inlet(context, poller));
-    if (!inlet->socket_.valid()) return cannot_listen(bind, errno);
-    auto bound = inlet->bind(own, bind);
-    if (!bound) return tl::unexpected<Error>(std::move(bound.error()));
-    poller.add(inlet->socket_.fd(), Interest::readable, *inlet);
-    inlet->watched_ = true;
-    return inlet;
+Result<std::unique_ptr<Inlet>> Inlet::open(zmq::context_t& context, Poller& poller,
+                                           const CurvePair& own, const std::string& bind) {
+    try {
+        std::unique_ptr<Inlet> inlet(new Inlet(context, poller));
+        auto bound = inlet->bind(own, bind);
+        if (!bound) return tl::unexpected<Error>(std::move(bound.error()));
+        poller.add(inlet->socket_.get(zmq::sockopt::fd), Interest::readable, *inlet);
+        inlet->watched_ = true;
+        return inlet;
+    } catch (const zmq::error_t& error) {
+        return cannot_listen(bind, error.num());
+    }
 }
 
 Inlet::~Inlet() {
-    if (watched_) poller_.remove(socket_.fd());
-    door_keeper_.stop(socket_);
+    if (watched_) poller_.remove(socket_.get(zmq::sockopt::fd));
+    door_keeper_.stop();
     socket_.close();  // before the handler shuts the context down
 }
 
@@ -75,24 +70,20 @@ Result<void> Inlet::bind(const CurvePair& own, const std::string& address) {
     const auto endpoint = lookup(*parsed, Names::ask);
     if (!endpoint) return cannot_listen(address, EADDRNOTAVAIL);
 
-    socket_.set(ZMQ_LINGER, 0);
-    socket_.set(ZMQ_RCVHWM, 64);
-    socket_.set(ZMQ_MAXMSGSIZE, wire_bytes_max);
-    socket_.set(ZMQ_HANDSHAKE_IVL, static_cast<int>(count_ms(limits::handshake_timeout)));
-    socket_.watch_for_silence();
-    socket_.set(ZMQ_CURVE_SERVER, 1);
-    socket_.set(ZMQ_CURVE_SECRETKEY, ByteView(own.secret));
-    socket_.set(ZMQ_ZAP_DOMAIN, view_of(zap_domain));
-    socket_.set(zap_enforce_domain, 1);
+    set_link_options(socket_);
+    socket_.set(zmq::sockopt::rcvhwm, 64);
+    socket_.set(zmq::sockopt::handshake_ivl, static_cast<int>(count_ms(limits::handshake_timeout)));
+    socket_.set(zmq::sockopt::curve_server, true);
+    socket_.set(zmq::sockopt::curve_secretkey, zmq::buffer(own.secret));
+    socket_.set(zmq::sockopt::zap_domain, zap_domain);
+    socket_.set(zap_enforce_domain, true);
     auto listener = listen_on(*endpoint, callers_waiting);
     if (!listener) return cannot_listen(endpoint->text(), listener.error());
-    socket_.set(ZMQ_USE_FD, listener->get());
-    if (!door_keeper_.watch(socket_, listener->get()) ||
-        zmq_bind(socket_.get(), ("tcp://" + endpoint->text()).c_str()) != 0) {
-        return cannot_listen(endpoint->text(), errno);
-    }
+    socket_.set(zmq::sockopt::use_fd, listener->get());
+    door_keeper_.watch(socket_, listener->get());
+    socket_.bind("tcp://" + endpoint->text());
     listener->release();  // it is the socket's
-    address_ = last_endpoint(socket_);
+    address_ = socket_.get(zmq::sockopt::last_endpoint).substr(std::strlen("tcp://"));
     return {};
 }
 
@@ -100,29 +91,27 @@ node::Backlog Inlet::collect(std::size_t frames_max) {
     std::size_t bytes = 0;
     std::size_t frames = collected_.size();
     while (frames < frames_max && bytes < inlet_turn_bytes) {
-        Message message;
-        if (socket_.receive(message)) {
-            bytes += message.view().size();
-            frames += frames_in(message.view());
-            collected_.push_back(std::move(message));
-        } else if (errno == EAGAIN || (socket_.events() & ZMQ_POLLIN) == 0) {
-            // Either call has silenced the descriptor, and asking again costs two system calls.
-            ready_ = false;
+        zmq::message_t message;
+        if (!receive_now(socket_, message)) {
+            ready_ = false;  // asking the socket again would cost two system calls
             return node::Backlog::drained;
         }
+        bytes += message.size();
+        frames += frames_in(view_in(message));
+        collected_.push_back(std::move(message));
     }
-    ready_ = (socket_.events() & ZMQ_POLLIN) != 0;
+    ready_ = is_ready(socket_, ZMQ_POLLIN);
     return ready_ ? node::Backlog::left : node::Backlog::drained;
 }
 
 void Inlet::deliver(const OnFrame& on_frame) {
-    for (Message& message : collected_) hand_out(message, on_frame);
+    for (zmq::message_t& message : collected_) hand_out(message, on_frame);
     collected_.clear();
 }
 
-void Inlet::hand_out(Message& message, const OnFrame& on_frame) {
+void Inlet::hand_out(zmq::message_t& message, const OnFrame& on_frame) {
     // Our frames have one part; others come from a peer that is not us.
-    const bool more = zmq_msg_more(message.get()) != 0;
+    const bool more = message.more();
     const bool part = std::exchange(in_parts_, more) || more;
     const auto from = node_of(message);
     door_keeper_.on_message(message);
@@ -131,13 +120,13 @@ void Inlet::hand_out(Message& message, const OnFrame& on_frame) {
         return;
     }
     const auto visit = [&](ByteView frame) { on_frame(*from, frame); };
-    if (is_fragment(message.view())) {
-        if (const auto whole = reassembly_.add(*from, message.view()))
+    if (is_fragment(view_in(message))) {
+        if (const auto whole = reassembly_.add(*from, view_in(message)))
             for_each_frame(*whole, visit);
         return;
     }
-    if (!reassembly_.empty()) reassembly_.on_whole(*from, message.view());
-    for_each_frame(message.view(), visit);
+    if (!reassembly_.empty()) reassembly_.on_whole(*from, view_in(message));
+    for_each_frame(view_in(message), visit);
 }
 
 }  // namespace starling::io

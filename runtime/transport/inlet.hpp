@@ -14,11 +14,12 @@
 
 #include "base/ids.hpp"
 #include "node/core/core.hpp"
+#include "runtime/os/curve_pair.hpp"
 #include "runtime/os/poller.hpp"
-#include "runtime/os/zmq_socket.hpp"
 #include "runtime/transport/allow_list.hpp"
 #include "runtime/transport/door_keeper.hpp"
 #include "runtime/transport/fragments.hpp"
+#include "runtime/transport/sockets.hpp"
 #include "runtime/transport/zap_handler.hpp"
 #include <starling/error.hpp>
 
@@ -35,7 +36,7 @@ public:
 
     // Listens on host:port; port 0 takes a free one.  Errors: bad_address, address_in_use,
     // cannot_listen.
-    static Result<std::unique_ptr<Inlet>> open(Context& context, Poller& poller,
+    static Result<std::unique_ptr<Inlet>> open(zmq::context_t& context, Poller& poller,
                                                const CurvePair& own, const std::string& bind);
     ~Inlet() override;
 
@@ -59,18 +60,18 @@ public:
     [[nodiscard]] std::uint64_t ignored() const { return ignored_; }
 
 private:
-    Inlet(Context& context, Poller& poller);
+    Inlet(zmq::context_t& context, Poller& poller);
 
     [[nodiscard]] Result<void> bind(const CurvePair& own, const std::string& address);
-    void hand_out(Message& message, const OnFrame& on_frame);
+    void hand_out(zmq::message_t& message, const OnFrame& on_frame);
 
     Poller& poller_;
     AllowList allowed_;
     ZapHandler handler_;
-    Socket socket_;
+    zmq::socket_t socket_;
     DoorKeeper door_keeper_;
     std::string address_;
-    std::vector<Message> collected_;
+    std::vector<zmq::message_t> collected_;
     Reassembly reassembly_;
     bool watched_ = false;
     bool ready_ = true;

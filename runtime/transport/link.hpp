@@ -95,7 +95,7 @@ private:
     [[nodiscard]] std::optional<End> on_event(PushSocket::Event event, Moment now, bool& connected);
     [[nodiscard]] std::optional<End> step_asking(Moment now);
     void ask_why(Moment now);
-    [[nodiscard]] bool send(Message& message, BootTime now);
+    [[nodiscard]] bool send(zmq::message_t& message, BootTime now);
     void read_acknowledgements(BootTime now);
     void plan_look(BootTime now);
 

@@ -8,9 +8,7 @@
 #include <unistd.h>
 
 #include <array>
-#include <atomic>
 #include <cerrno>
-#include <cstring>
 #include <string>
 
 namespace starling::io {
@@ -28,12 +26,6 @@ struct KernelTcpInfo {
     std::array<std::uint32_t, 5> between;
     std::uint32_t min_rtt_us;
 };
-
-// Addresses inside a context; unique in the process, so no two monitors meet.
-std::string next_monitor_address() {
-    static std::atomic<std::uint64_t> count{0};
-    return "inproc://monitor-" + std::to_string(++count);
-}
 
 std::optional<PushSocket::Event> meaning_of(int event) {
     switch (event) {
@@ -57,50 +49,41 @@ std::optional<PushSocket::Event> meaning_of(int event) {
 
 }  // namespace
 
-PushSocket::PushSocket(Context& context, Poller& poller)
-    : context_(context), poller_(poller), socket_(context, ZMQ_PUSH) {}
+PushSocket::PushSocket(zmq::context_t& context, Poller& poller)
+    : poller_(poller),
+      socket_(context, zmq::socket_type::push),
+      monitor_(context, socket_, watched_events) {}
 
-std::unique_ptr<PushSocket> PushSocket::open(Context& context, Poller& poller, const CurvePair& own,
-                                             const CurveKey& server, const Endpoint& to) {
-    std::unique_ptr<PushSocket> push(new PushSocket(context, poller));
-    if (push->socket_.valid() && push->dial(own, server, to)) return push;
-    const int error = errno;
-    push.reset();
-    errno = error;
-    return nullptr;
+std::unique_ptr<PushSocket> PushSocket::open(zmq::context_t& context, Poller& poller,
+                                             const CurvePair& own, const CurveKey& server,
+                                             const Endpoint& to) {
+    try {
+        std::unique_ptr<PushSocket> push(new PushSocket(context, poller));
+        push->dial(own, server, to);
+        return push;
+    } catch (const zmq::error_t& error) {
+        errno = error.num();
+        return nullptr;
+    }
 }
 
-bool PushSocket::dial(const CurvePair& own, const CurveKey& server, const Endpoint& to) {
-    socket_.set(ZMQ_LINGER, 0);
-    socket_.set(ZMQ_RECONNECT_IVL, -1);
-    socket_.set(ZMQ_IMMEDIATE, 1);
-    socket_.set(ZMQ_SNDHWM, 64);
-    socket_.set(ZMQ_MAXMSGSIZE, wire_bytes_max);
-    socket_.set(ZMQ_HANDSHAKE_IVL, 0);  // the link has the deadline
-    socket_.watch_for_silence();
-    if (to.family() == AF_INET6) socket_.set(ZMQ_IPV6, 1);
-    socket_.set(ZMQ_CURVE_SERVERKEY, server.view());
-    socket_.set(ZMQ_CURVE_PUBLICKEY, own.key.view());
-    socket_.set(ZMQ_CURVE_SECRETKEY, ByteView(own.secret));
-
-    const std::string address = next_monitor_address();
-    if (zmq_socket_monitor(socket_.get(), address.c_str(), watched_events) != 0) return false;
-    monitor_ = Socket(context_, ZMQ_PAIR);
-    if (!monitor_.valid()) return false;
-    monitor_.set(ZMQ_RCVHWM, 0);
-    monitor_.set(ZMQ_LINGER, 0);
-    if (zmq_connect(monitor_.get(), address.c_str()) != 0) return false;
-    return zmq_connect(socket_.get(), ("tcp://" + to.text()).c_str()) == 0;
+void PushSocket::dial(const CurvePair& own, const CurveKey& server, const Endpoint& to) {
+    set_link_options(socket_);
+    socket_.set(zmq::sockopt::reconnect_ivl, -1);
+    socket_.set(zmq::sockopt::immediate, true);
+    socket_.set(zmq::sockopt::sndhwm, 64);
+    socket_.set(zmq::sockopt::handshake_ivl, 0);  // the link has the deadline
+    socket_.set(zmq::sockopt::ipv6, to.family() == AF_INET6);
+    socket_.set(zmq::sockopt::curve_serverkey, zmq::buffer(server.bytes));
+    socket_.set(zmq::sockopt::curve_publickey, zmq::buffer(own.key.bytes));
+    socket_.set(zmq::sockopt::curve_secretkey, zmq::buffer(own.secret));
+    socket_.connect("tcp://" + to.text());
 }
 
 PushSocket::~PushSocket() {
-    if (watcher_ != nullptr) {
-        watch_room(false);
-        poller_.remove(monitor_.fd());  // I2
-    }
-    if (socket_.valid()) zmq_socket_monitor(socket_.get(), nullptr, 0);  // I1
-    monitor_.close();
-    socket_.close();
+    if (watcher_ == nullptr) return;
+    watch_room(false);
+    poller_.remove(monitor_.fd());  // I2
 }
 
 void PushSocket::watch(Watcher& watcher) {
@@ -113,9 +96,9 @@ void PushSocket::watch_room(bool on) {
     if (on == watching_room_) return;
     watching_room_ = on;
     if (on) {
-        poller_.add(socket_.fd(), Interest::readable, *watcher_);
+        poller_.add(socket_.get(zmq::sockopt::fd), Interest::readable, *watcher_);
     } else {
-        poller_.remove(socket_.fd());
+        poller_.remove(socket_.get(zmq::sockopt::fd));
     }
 }
 
@@ -137,22 +120,11 @@ std::size_t PushSocket::wire_size(std::size_t message_bytes) {
 }
 
 std::optional<PushSocket::Event> PushSocket::next_event() {
-    while (true) {
-        Message event;
-        if (!monitor_.receive(event)) {
-            // Only after this does the descriptor fall silent; something may have come meanwhile.
-            if ((monitor_.events() & ZMQ_POLLIN) == 0) return std::nullopt;
-            continue;
-        }
-        Message address;
-        [[maybe_unused]] const bool second_part = monitor_.receive(address);
-        std::uint16_t number = 0;
-        if (event.size() < sizeof number + sizeof tcp_) continue;
-        std::memcpy(&number, event.data(), sizeof number);
-        if (number == ZMQ_EVENT_CONNECTED)
-            std::memcpy(&tcp_, event.data() + sizeof number, sizeof tcp_);
-        if (const auto meaning = meaning_of(number)) return meaning;
+    while (const auto event = monitor_.next()) {
+        if (event->number == ZMQ_EVENT_CONNECTED) tcp_ = event->value;
+        if (const auto meaning = meaning_of(event->number)) return meaning;
     }
+    return std::nullopt;
 }
 
 }  // namespace starling::io

@@ -4,8 +4,7 @@
 //   open() ──> dialling ──> connected ──> ended        never reused: a new dial is a new PushSocket
 //                  └────────────────────> ended
 //
-//   I1  Teardown: stop the monitor, close its PAIR, close the socket.  Another order can wedge
-//       libzmq's I/O thread for ever.
+//   I1  The monitor ends before the socket is closed.
 //   I2  A descriptor leaves the poller before its socket is closed.
 //
 // Not thread safe.
@@ -13,8 +12,9 @@
 
 #include "node/core/core.hpp"
 #include "runtime/os/address.hpp"
+#include "runtime/os/curve_pair.hpp"
 #include "runtime/os/poller.hpp"
-#include "runtime/os/zmq_socket.hpp"
+#include "runtime/transport/sockets.hpp"
 
 #include <memory>
 #include <optional>
@@ -34,8 +34,9 @@ public:
 
     // Starts to dial.  Nothing when the process has no descriptors left; errno says so.
     // `monitor_ready` hears of news, `writable` of room once watch_writable() asked for it.
-    static std::unique_ptr<PushSocket> open(Context& context, Poller& poller, const CurvePair& own,
-                                            const CurveKey& server, const Endpoint& to);
+    static std::unique_ptr<PushSocket> open(zmq::context_t& context, Poller& poller,
+                                            const CurvePair& own, const CurveKey& server,
+                                            const Endpoint& to);
     ~PushSocket();
     PushSocket(const PushSocket&) = delete;
     PushSocket& operator=(const PushSocket&) = delete;
@@ -48,7 +49,7 @@ public:
     [[nodiscard]] std::optional<Event> next_event();
 
     // False: no room (EAGAIN) or no connection; the message is still the caller's.
-    [[nodiscard]] bool send(Message& message) { return socket_.send(message); }
+    [[nodiscard]] bool send(zmq::message_t& message) { return send_now(socket_, message); }
 
     // The kernel's statistics of the connection.
     struct Progress {
@@ -62,17 +63,16 @@ public:
     // The bytes that TCP carries for a message of this size.
     [[nodiscard]] static std::size_t wire_size(std::size_t message_bytes);
 
-    [[nodiscard]] bool has_room() const { return (socket_.events() & ZMQ_POLLOUT) != 0; }
+    [[nodiscard]] bool has_room() const { return is_ready(socket_, ZMQ_POLLOUT); }
 
 private:
-    PushSocket(Context& context, Poller& poller);
+    PushSocket(zmq::context_t& context, Poller& poller);
 
-    [[nodiscard]] bool dial(const CurvePair& own, const CurveKey& server, const Endpoint& to);
+    void dial(const CurvePair& own, const CurveKey& server, const Endpoint& to);
 
-    Context& context_;
     Poller& poller_;
-    Socket socket_;
-    Socket monitor_;
+    zmq::socket_t socket_;
+    SocketMonitor monitor_;  // I1
     Watcher* watcher_ = nullptr;
     bool watching_room_ = false;
     int tcp_ = -1;  // ZeroMQ owns it

@@ -6,7 +6,7 @@
 #include "base/kinds.hpp"
 #include "base/limits.hpp"
 #include "node/links/envelope.hpp"
-#include "runtime/os/zmq_socket.hpp"
+#include "runtime/transport/sockets.hpp"
 
 #include <cstddef>
 #include <span>
@@ -20,14 +20,14 @@ struct QueuedFrame {
     Kind kind{};
     Lane lane{};
     std::size_t size = 0;  // of the message, which is empty once a socket took it
-    Message message;
+    zmq::message_t message;
     std::size_t frames = 1;  // It is more in a bundle.
 };
 
 [[nodiscard]] inline QueuedFrame framed(const node::FrameHeader& header, ByteView body) {
     const std::size_t size = limits::frame_header_bytes + body.size();
-    QueuedFrame frame{header.kind, lane_of(header.kind), size, Message(size)};
-    const std::span room(frame.message.data(), size);
+    QueuedFrame frame{header.kind, lane_of(header.kind), size, zmq::message_t(size)};
+    const std::span room(frame.message.data<std::uint8_t>(), size);
     copy_into(room, node::header_bytes(header));
     copy_into(room.subspan(limits::frame_header_bytes), body);
     return frame;

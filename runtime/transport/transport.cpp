@@ -215,8 +215,8 @@ SendVerdict Transport::put(Link& link, QueuedFrame& frame) {
     }
     LinkQueue& queue = link.queue();
     const auto is_same = [&](QueuedFrame& waiting) {
-        return waiting.kind == kind && std::ranges::equal(node::body_of(waiting.message.view()),
-                                                          node::body_of(frame.message.view()));
+        return waiting.kind == kind && std::ranges::equal(node::body_of(view_in(waiting.message)),
+                                                          node::body_of(view_in(frame.message)));
     };
     if (queue.repeats(frame, is_same)) return SendVerdict::queued;
     // Stalled links must not take the room that a healthy one needs for a moment.
@@ -380,7 +380,7 @@ void Transport::drop_queue(Link& link, DropReason reason) {
 }
 
 void Transport::drop(const NodeId& to, QueuedFrame& queued, DropReason reason) {
-    for_each_frame(queued.message.view(), [&](ByteView frame) {
+    for_each_frame(view_in(queued.message), [&](ByteView frame) {
         if (const auto header = node::read_header(frame)) drop(to, header->kind, reason);
     });
 }

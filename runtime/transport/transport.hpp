@@ -183,7 +183,7 @@ private:
     CurvePair own_;
     Poller& poller_;
     std::optional<RelayCaller> relay_caller_;  // from the first dial to a guest on
-    Context context_;
+    zmq::context_t context_{1, 65'000};        // I/O threads, and the most sockets
     std::unique_ptr<Inlet> inlet_;
     std::shared_ptr<NameBook> names_;
     Resolver resolver_;

@@ -11,11 +11,12 @@
 // Constructed and destroyed by one thread; it shares only the AllowList.
 #pragma once
 
-#include "runtime/os/zmq_socket.hpp"
 #include "runtime/transport/allow_list.hpp"
+#include "runtime/transport/sockets.hpp"
 
 #include <string_view>
 #include <thread>
+#include <vector>
 
 namespace starling::io {
 
@@ -23,7 +24,7 @@ inline constexpr std::string_view zap_domain = "starling";
 
 class ZapHandler {
 public:
-    ZapHandler(Context& context, AllowList& allowed);
+    ZapHandler(zmq::context_t& context, AllowList& allowed);
     ZapHandler(const ZapHandler&) = delete;
     ZapHandler& operator=(const ZapHandler&) = delete;
     // Shuts the context down, which ends the thread: close every other socket first.
@@ -31,10 +32,11 @@ public:
 
 private:
     void run();
+    void answer(const std::vector<zmq::message_t>& parts);
 
-    Context& context_;
+    zmq::context_t& context_;
     AllowList& allowed_;
-    Socket socket_;
+    zmq::socket_t socket_;
     std::thread thread_;
 };
 

@@ -9,7 +9,7 @@
 #include "node/links/envelope.hpp"
 #include "runtime/identity/identity.hpp"
 #include "runtime/identity/mesh_file.hpp"
-#include "runtime/os/zmq_socket.hpp"
+#include "runtime/transport/sockets.hpp"
 #include "tests/runtime/town.hpp"
 
 #include <algorithm>
@@ -21,12 +21,6 @@ using namespace starling;
 
 constexpr int frames = 2000;
 constexpr int send_within_ms = 5000;
-
-io::Message message_of(ByteView bytes) {
-    io::Message message(bytes.size());
-    std::ranges::copy(bytes, message.data());
-    return message;
-}
 
 // Random bytes; every second time behind a header that a node of this version might send.
 Bytes random_frame(Rng& rng) {
@@ -40,27 +34,21 @@ Bytes random_frame(Rng& rng) {
     return frame;
 }
 
-void send(const io::Socket& socket, ByteView frame, int flags) {
-    io::Message message = message_of(frame);
-    if (zmq_msg_send(message.get(), socket.get(), flags) < 0) {
-        throw std::runtime_error(std::string("a frame was not taken: ") + zmq_strerror(errno));
-    }
+void send(zmq::socket_t& socket, const Bytes& frame, zmq::send_flags flags = {}) {
+    if (!socket.send(zmq::buffer(frame), flags)) throw std::runtime_error("a frame was not taken");
 }
 
-io::Socket connected(const io::Context& context, const io::Identity& identity,
-                     const node::Contact& target) {
-    io::Socket socket(context, ZMQ_PUSH);
-    socket.set(ZMQ_LINGER, send_within_ms);
-    socket.set(ZMQ_SNDTIMEO, send_within_ms);
-    socket.set(ZMQ_IMMEDIATE, 1);
-    socket.set(ZMQ_RECONNECT_IVL, -1);
-    socket.set(ZMQ_CURVE_SERVERKEY, target.certificate.curve.view());
-    socket.set(ZMQ_CURVE_PUBLICKEY, identity.curve.key.view());
-    socket.set(ZMQ_CURVE_SECRETKEY, ByteView(identity.curve.secret));
-    const std::string endpoint = "tcp://" + target.addresses.at(0);
-    if (zmq_connect(socket.get(), endpoint.c_str()) != 0) {
-        throw std::runtime_error("cannot connect to " + endpoint);
-    }
+zmq::socket_t connected(zmq::context_t& context, const io::Identity& identity,
+                        const node::Contact& target) {
+    zmq::socket_t socket(context, zmq::socket_type::push);
+    socket.set(zmq::sockopt::linger, send_within_ms);
+    socket.set(zmq::sockopt::sndtimeo, send_within_ms);
+    socket.set(zmq::sockopt::immediate, true);
+    socket.set(zmq::sockopt::reconnect_ivl, -1);
+    socket.set(zmq::sockopt::curve_serverkey, zmq::buffer(target.certificate.curve.bytes));
+    socket.set(zmq::sockopt::curve_publickey, zmq::buffer(identity.curve.key.bytes));
+    socket.set(zmq::sockopt::curve_secretkey, zmq::buffer(identity.curve.secret));
+    socket.connect("tcp://" + target.addresses.at(0));
     return socket;
 }
 
@@ -71,14 +59,14 @@ int torment(char** words) {
     const auto* contact = target ? mesh.find(*target) : nullptr;
     if (contact == nullptr) throw std::runtime_error("the mesh file does not name the target");
     Rng rng(std::stoull(words[4]));
-    const io::Context context;
-    const io::Socket socket = connected(context, identity, *contact);
+    zmq::context_t context;
+    zmq::socket_t socket = connected(context, identity, *contact);
     for (int i = 0; i < frames; ++i) {
         const bool more = rng.below(20) == 0;
-        if (more) send(socket, random_frame(rng), ZMQ_SNDMORE);
-        send(socket, random_frame(rng), 0);
+        if (more) send(socket, random_frame(rng), zmq::send_flags::sndmore);
+        send(socket, random_frame(rng));
     }
-    send(socket, Bytes(limits::frame_bytes + 1), 0);
+    send(socket, Bytes(limits::frame_bytes + 1));
     std::cout << "sent " << frames << std::endl;
     return 0;
 }

@@ -160,7 +160,7 @@ TEST_CASE("a frame over the limit ends its connection and nothing else", "[io][t
     Station bob(2);
     Station eve(3);
     bob.admit(eve);
-    Context context;
+    zmq::context_t context;
     Poller poller;
     const auto to = lookup(*parse_address(bob.address()), Names::numeric_only);
     const auto push = PushSocket::open(context, poller, eve.keys, bob.keys.key, *to);
@@ -170,7 +170,7 @@ TEST_CASE("a frame over the limit ends its connection and nothing else", "[io][t
         return until({&bob}, [&] { return (event = push->next_event()) == wanted; });
     };
     REQUIRE(happened(PushSocket::Event::connected));
-    Message oversized(limits::frame_bytes + 1);
+    zmq::message_t oversized(limits::frame_bytes + 1);
     REQUIRE(push->send(oversized));
     CHECK(happened(PushSocket::Event::lost));
     CHECK(bob.frames.empty());
