@@ -137,10 +137,7 @@ public:
     }
 
     // The mesh has reached that level.
-    void use_level_16() {
-        participant_.use_level_16();
-        announcer_.queue_checks().enable();
-    }
+    void use_level_17() { members_.use_level_17(); }
 
     void set_tenants(TenantOf tenant_of) { announcer_.set_tenants(std::move(tenant_of)); }
 

@@ -1,8 +1,10 @@
-// Every kind of message, once: frames between nodes below 128, calls of a local program from 128
-// on.
+// Every kind of frame between nodes, once.
 //
-// A number is never reused.  Thread safe: constants.
+// A kind takes one byte of the header. The numbers below 128 are those of level 16, and a new kind
+// takes the next number from 128 on. A number is never reused. Thread safe: constants.
 #pragma once
+
+#include "base/protocol.hpp"
 
 #include <array>
 #include <cstddef>
@@ -14,7 +16,7 @@ enum class Kind : std::uint8_t {
     // links (node/)
     hello = 1,
     reject = 2,
-    // 3 is not used
+    // 3 is reserved for an envelope with a longer kind, in case all numbers are taken
     mark = 4,      // how far my journal is
     recalled = 5,  // how far yours was, as I know
 
@@ -70,8 +72,8 @@ enum class Kind : std::uint8_t {
     read = 35,
     read_ok = 36,
     decision_opened = 37,  // to its electors: look at this decision
-    lease_freed = 38,      // sent by release 0.3.0, and ignored
-    seats = 39,            // who votes, and what a voter that takes a seat must know
+    // 38 was used by release 0.3.0
+    seats = 39,  // who votes, and what a voter that takes a seat must know
 
     // auction (FIPA names on the wire)
     cfp = 40,
@@ -197,6 +199,11 @@ enum class Kind : std::uint8_t {
     consult_closed = 95,
 };
 
+// The level from which a node may send frames of this kind.
+[[nodiscard]] constexpr std::uint8_t level_of(Kind kind) {
+    return kind < Kind{128} ? protocol : level_17;
+}
+
 // Most frames: a node asks whether another one is there, and is answered.
 [[nodiscard]] constexpr bool is_heartbeat(Kind kind) {
     return kind == Kind::ping || kind == Kind::pong;
@@ -253,7 +260,7 @@ inline constexpr auto lanes_of_kinds = [] {
         Kind::want, Kind::heads, Kind::log_gone, Kind::snapshot_wanted,
         // quorum: what a proposer asks (its boot is durable, and no boot uses a round twice), and
         // a refusal: no outcome rests on it, only how soon and how high the next ballot goes
-        Kind::prepare, Kind::accept, Kind::read, Kind::conflict, Kind::lease_freed, Kind::purge,
+        Kind::prepare, Kind::accept, Kind::read, Kind::conflict, Kind::purge,
         // volatile keys, and the queues of leases and turns, are in memory only
         Kind::lease_wanted, Kind::lease_queue, Kind::volatile_rows, Kind::volatile_ack,
         Kind::turn_wanted,

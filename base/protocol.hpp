@@ -21,10 +21,10 @@ inline constexpr std::uint8_t first_level = 13;
 
 // The lowest level that this release speaks, which is the level of the release before it. A node
 // raises a lower stored level to this one when it starts.
-inline constexpr std::uint8_t protocol = 15;
+inline constexpr std::uint8_t protocol = 16;
 
 // The level of this release's changes.
-inline constexpr std::uint8_t level_16 = 16;
+inline constexpr std::uint8_t level_17 = 17;
 
 // A request of node/calls that a node refuses while its mesh is below `level`.
 struct GatedCall {

@@ -47,7 +47,6 @@ struct FieldStamp {
 
 struct Ancestry {
     static constexpr std::size_t origins_max = 64;  // of a clock; then the value is a new base
-    static constexpr std::size_t stamps_max = 512;  // the same
 
     std::uint64_t base = 0;            // names the value that the first change began with
     std::vector<ShortDot> clock{};     // the last change of each origin; empty: it was set whole

@@ -135,7 +135,7 @@ Result<void> Draft::add_ending(Operation operation, std::vector<Dot> seen) {
                        "'" + operation.key + "' holds " + std::to_string(seen.size()) +
                            " values, but one operation can remove at most " +
                            std::to_string(limits::dots_per_operation),
-                       "run starling upgrade finish, or remove elements in several steps first");
+                       "use another key");
     }
     operation.seen = std::move(seen);
     operation.adds_type = false;
@@ -180,7 +180,7 @@ Result<void> Draft::count(Operation asked) {
                        "'" + asked.key + "' would overflow a 64-bit integer");
     }
     // A new row does not depend on the old one, so the purge may free that at any time.
-    asked.begins_row = has_level_16_ && !counter.totals.contains(first_.origin);
+    asked.begins_row = !counter.totals.contains(first_.origin);
     Total& own = counter.totals[first_.origin];
     own = {next_dot().counter, own.total + static_cast<std::uint64_t>(asked.amount)};
     slot.is_live = true;
@@ -230,13 +230,6 @@ Result<void> Draft::clear_register(Operation asked) {
 }
 
 Result<void> Draft::clear_counter(Operation asked) {
-    if (!has_level_16_ && !asked.is_expiry) {
-        return failure(ErrorCode::invalid, "counter_not_deletable",
-                       "'" + asked.key +
-                           "' is a counter, which cannot be deleted until the upgrade of the mesh "
-                           "is finished",
-                       "run starling upgrade finish, or subtract its current value");
-    }
     touch(slot_key_of(asked)).is_live = false;
     std::vector<Dot> seen;
     for (const auto& [origin, row] : std::exchange(touch_counter(asked.key), {}).totals) {
@@ -247,17 +240,12 @@ Result<void> Draft::clear_counter(Operation asked) {
 }
 
 Result<void> Draft::clear_set(Operation asked) {
-    const bool names_last = has_level_16_ || asked.is_expiry;
-    if (!names_last) {
-        for (const SlotKey& slot : values_.slots_of(asked.key, Type::set)) touch(slot);
-    }
     std::vector<Dot> seen = std::exchange(touch({asked.key, Type::deadline, {}}), {}).dots;
     auto slot = touched_.lower_bound({asked.key, Type::set, {}});
     for (; slot->first.type == Type::set; ++slot) {  // the key's deadline ends the range
         std::ranges::copy(std::exchange(slot->second, {}).dots, std::back_inserter(seen));
     }
     cleared_sets_.insert(asked.key);
-    if (!names_last) return add_ending(std::move(asked), std::move(seen));
     std::map<Origin, std::uint64_t> last = values_.last_inserts(asked.key);
     for (const Dot& dot : seen) last[dot.origin] = std::max(last[dot.origin], dot.counter);
     seen.clear();

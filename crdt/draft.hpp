@@ -18,8 +18,7 @@ namespace starling::crdt {
 class Draft {
 public:
     // `values` must outlive the draft.
-    Draft(const Values& values, const Dot& first, bool has_level_16)
-        : values_(values), first_(first), has_level_16_(has_level_16) {}
+    Draft(const Values& values, const Dot& first) : values_(values), first_(first) {}
 
     // Adds one operation; a clear of any type becomes one operation per type.  An error names what
     // is wrong and makes the whole draft void.
@@ -68,7 +67,6 @@ private:
 
     const Values& values_;
     Dot first_;
-    bool has_level_16_;
     std::vector<Operation> operations_;
     std::map<SlotKey, Touched> touched_;
     std::map<std::string, Counter> counters_;

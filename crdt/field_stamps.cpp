@@ -1,6 +1,7 @@
 #include "crdt/field_stamps.hpp"
 
 #include "base/assert.hpp"
+#include "base/mutant.hpp"
 #include "crdt/field_birth.hpp"
 
 #include <algorithm>
@@ -160,23 +161,22 @@ const FieldStamps& FieldStamps::of(const std::string& field) const {
     return found == fields.end() ? unchanged : found->second;
 }
 
-void FieldStamps::change(const Value::Map& before, const Value::Map& after, const ShortDot& dot,
-                         Depth depth) {
+void FieldStamps::change(const Value::Map& before, const Value::Map& after, const ShortDot& dot) {
     std::erase_if(fields, [&](const auto& each) {
         return each.first != birth_name && !after.contains(each.first);
     });
     for (const auto& [name, value] : after) {
         const auto old = before.find(name);
         if (old != before.end() && old->second == value) continue;
-        const auto* had = old == before.end() ? nullptr : stamped_fields(old->second, depth);
-        const auto* has = stamped_fields(value, depth);
-        if (had != nullptr && has != nullptr) {
-            fields[name].change(*had, *has, dot, depth);
+        const auto* had = old == before.end() ? nullptr : old->second.as<Value::Map>();
+        const auto* has = value.as<Value::Map>();
+        if (had != nullptr && has != nullptr && STARLING_MUTANT(545, true, false)) {
+            fields[name].change(*had, *has, dot);
         } else {
             FieldStamps& field = fields[name];
             ShortDots birth = old == before.end() ? ShortDots{dot} : birth_of(field);
-            field = stamped_whole(value, {dot}, depth);
-            if (depth == Depth::nested) set_birth(field, std::move(birth));
+            field = stamped_whole(value, {dot}, Depth::nested);
+            set_birth(field, std::move(birth));
         }
     }
 }

@@ -25,6 +25,7 @@
 
 namespace starling::crdt {
 
+// A write stamps every depth. Values that were stored before level 16 have only top-level stamps.
 enum class Depth : std::uint8_t { top, nested };
 
 // The fields of a value below the top level that have their own stamps; null if it is a whole.
@@ -48,8 +49,7 @@ struct FieldStamps {
     [[nodiscard]] bool empty() const { return dots.empty() && fields.empty(); }
 
     // Stamps the fields that differ.
-    void change(const Value::Map& before, const Value::Map& after, const ShortDot& dot,
-                Depth depth);
+    void change(const Value::Map& before, const Value::Map& after, const ShortDot& dot);
 };
 
 }  // namespace starling::crdt

@@ -259,7 +259,6 @@ std::optional<BootTime> GivenIds::next_deadline() const {
 // Holds come first, so that the taker keeps overdue ids. Those come last, so that an id which
 // becomes overdue meanwhile is not missed.
 Bytes GivenIds::give(Cursor& cursor, WallTime now) const {
-    if (!joins_snapshots_) return {};
     GivenPart part;
     for (std::size_t bytes = 0; !cursor.has_holds;) {
         if (part.holds.size() == GivenPart::ids_max || bytes >= limits::joined_bytes)

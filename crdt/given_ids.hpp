@@ -7,7 +7,7 @@
 // An id counts for an hour, and with the keys and verbs of its write: the same id may stand for a
 // write of another key.
 //
-// A hold (id_holds.hpp) extends that hour. Snapshots carry ids and holds from level 16 on.
+// A hold (id_holds.hpp) extends that hour. Snapshots carry ids and holds.
 //
 // The id of a message is also remembered after its hour, with the time of its sending. A twin that
 // a long partition has held back is then recognized, while a new write may use the id again.
@@ -85,9 +85,6 @@ public:
     void on_tick(Moment now, Effects& out);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
-    // Later snapshots of this node carry ids.
-    void join_snapshots() { joins_snapshots_ = true; }
-
     // The next ids and holds for a snapshot; empty after the last.
     [[nodiscard]] Bytes give(Cursor& cursor, WallTime now) const;
     void take(ByteView given, WallTime now, Effects& out);
@@ -108,7 +105,6 @@ private:
     IdTable past_messages_;  // they only identify twins
     IdHolds holds_;
     BootTime expiry_due_{};
-    bool joins_snapshots_ = false;
 };
 
 }  // namespace starling::crdt

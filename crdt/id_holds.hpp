@@ -28,7 +28,7 @@ public:
     // Takes a record of Table::write_ids, in the order of the keys. False: it is not of this.
     bool load(ByteView key, ByteView value);
 
-    // The operation that makes this hold, or nothing if it exists. It needs level 16.
+    // The operation that makes this hold, or nothing if it exists.
     [[nodiscard]] std::optional<Operation> operation_for(std::uint64_t name, ByteView holder) const;
 
     [[nodiscard]] static bool is_hold(const Operation& operation);

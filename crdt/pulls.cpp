@@ -140,8 +140,7 @@ void Pulls::ask(const Origins& origins, Moment now, Effects& out) {
         goal.expires =
             now.boot_time +
             (STARLING_BUGGIFY(pull_expires_early) ? limits::pull_timeout / 16 : peer.patience);
-        out.send(goal.asked,
-                 Want{{{origin, from, goal.to}}, false, has_budgets_ ? peer.budget.bytes() : 0});
+        out.send(goal.asked, Want{{{origin, from, goal.to}}, false, peer.budget.bytes()});
         out.trace(Event::range_wanted, origin.node.prefix(), from, goal.to);
     }
 }

@@ -54,9 +54,6 @@ public:
 
     void forget_peer(const NodeId& peer);
 
-    // Later requests say how large their responses may be.
-    void use_budgets() { has_budgets_ = true; }
-
     // Asks for what may be asked now.
     void ask(const Origins& origins, Moment now, Effects& out);
 
@@ -100,7 +97,6 @@ private:
     std::map<NodeId, std::size_t> asked_of_;
     std::map<NodeId, Peer> peers_;
     std::optional<BootTime> held_until_;  // the first idle goal that waits for a backlog (I5)
-    bool has_budgets_ = false;
 };
 
 }  // namespace starling::crdt

@@ -62,12 +62,6 @@ void Store::on_backlog(const NodeId& from, Moment now, Effects& out) {
     taken_.on_backlog(from, now.boot_time, out);
 }
 
-void Store::use_level_16() {
-    has_level_16_ = true;
-    pulls_.use_budgets();
-    taken_.use_budgets();
-}
-
 bool Store::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Effects& out) {
     return serves_.on_fetched(tag, stored, out);
 }

@@ -343,9 +343,6 @@ public:
 
     [[nodiscard]] const Volumes& volumes() const { return volumes_; }
 
-    // Later batches of this node may have a Batch::order, and the operations of that level.
-    void use_level_16();
-
     // Later batches do not enter the index of history.hpp.
     void stop_indexing_history() { indexes_history_ = false; }
 
@@ -473,7 +470,6 @@ private:
     std::vector<CopiesReached> reached_;
     bool origin_reused_ = false;
     bool indexes_history_ = true;
-    bool has_level_16_ = false;
     std::uint32_t open_operations_ = 0;  // of open_; 0 without it
     BootTime ticked_{};
 };

@@ -78,7 +78,7 @@ Result<Dot> Store::write(std::vector<Operation> operations, const WriteInfo& inf
     }
     const Step step{links, now, out};
     if (!open_) open_batch(step);
-    Draft draft(values_, {own_, next_counter()}, has_level_16_);
+    Draft draft(values_, {own_, next_counter()});
     for (Operation& operation : operations) {
         join_key(operation.key, out);
         if (auto added = draft.add(std::move(operation)); !added) {
@@ -185,7 +185,7 @@ Batch Store::next_batch(Moment now) {
         batch.previous = origins_.find(batch.lineage->origin)->chain;
     }
     batch.time = clock_.tick(now.mesh_time());
-    if (const HybridTime seen = origins_.rank(); has_level_16_ && seen >= batch.time) {
+    if (const HybridTime seen = origins_.rank(); seen >= batch.time) {
         batch.order.packed = std::max(seen.packed, seen.packed + 1);  // a false time must not wrap
     }
     batch.deps = origins_.untold();

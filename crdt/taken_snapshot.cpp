@@ -172,7 +172,7 @@ void TakenSnapshot::on_backlog(const NodeId& from, BootTime now, Effects& out) {
 }
 
 SnapshotWanted TakenSnapshot::request() const {
-    return {number_, part_, has_budgets_ ? budget_.bytes() : 0};
+    return {number_, part_, budget_.bytes()};
 }
 
 bool TakenSnapshot::brings(const Dot& last) const {

@@ -63,9 +63,6 @@ public:
     // The part may be waiting for a slow link, so neither end gives up yet.
     void on_backlog(const NodeId& from, BootTime now, Effects& out);
 
-    // Later requests say how large their parts may be.
-    void use_budgets() { has_budgets_ = true; }
-
     // How far an origin was at this node and at the other one.  Under (node, boot 0): up to which
     // boot the node's origins were retired.
     struct Reach {
@@ -118,7 +115,6 @@ private:
     bool is_asked_ = false;   // for that one
     BootTime asked_at_{};
     FrameBudget budget_;
-    bool has_budgets_ = false;
     BootTime expires_{};
     HeadMap heads_;
     bool has_heads_ = false;             // all

@@ -316,15 +316,4 @@ bool DecisionOpened::decode(Reader& in, DecisionOpened& message) {
     return in.ok();
 }
 
-void LeaseFreed::encode(Writer& out) const {
-    out.list(1);
-    encode_name(out, name);
-}
-
-bool LeaseFreed::decode(Reader& in, LeaseFreed& message) {
-    message.name = decode_name(in);
-    if (message.name.size() > limits::key_bytes) in.fail();
-    return in.ok();
-}
-
 }  // namespace starling::quorum

@@ -182,14 +182,4 @@ struct DecisionOpened {
     static bool decode(Reader& in, DecisionOpened& message);
 };
 
-// Release 0.3.0 sends this when it releases a lease. It has no effect, and is read so that a node
-// does not report unknown frames during a rolling upgrade.
-struct LeaseFreed {
-    static constexpr Kind kind = Kind::lease_freed;
-    std::string name;  // as the program gave it
-
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, LeaseFreed& message);
-};
-
 }  // namespace starling::quorum

@@ -304,11 +304,6 @@ Verdict Quorum::on_decision_opened(const NodeId&, const DecisionOpened& message,
     return after(Verdict::handled, now, out);
 }
 
-Verdict Quorum::on_lease_freed(const NodeId& /*from*/, const LeaseFreed& /*message*/, Moment now,
-                               Effects& out) {
-    return after(Verdict::handled, now, out);
-}
-
 Verdict Quorum::on_lease_wanted(const NodeId& from, const LeaseWanted& message, Moment now,
                                 Effects& out) {
     queues_.on_wanted(from, message, now.boot_time, out);

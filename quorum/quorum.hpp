@@ -111,7 +111,6 @@ public:
     Verdict on_decision_opened(const NodeId& from, const DecisionOpened& message, Moment now,
                                Effects& out);
 
-    Verdict on_lease_freed(const NodeId& from, const LeaseFreed& message, Moment now, Effects& out);
     Verdict on_lease_wanted(const NodeId& from, const LeaseWanted& message, Moment now,
                             Effects& out);
     Verdict on_lease_queue(const NodeId& from, const LeaseQueue& message, Moment now, Effects& out);

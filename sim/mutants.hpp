@@ -556,8 +556,7 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "deletes_take_effect"},
     {542, "crdt/values_clear.cpp", "the delete of a counter removes unseen additions",
      "unseen_writes_survive"},
-    {545, "node/services/state/state_writes.cpp", "a patch stamps only top-level fields",
-     "patches_take_effect"},
+    {545, "crdt/field_stamps.cpp", "a patch stamps only top-level fields", "patches_take_effect"},
     {560, "node/core/core_tick.cpp", "a clone retires the origins of its original", "node_test"},
 });
 

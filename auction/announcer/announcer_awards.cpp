@@ -150,7 +150,7 @@ void Announcer::confirm_epoch(Work& work, BootTime now, Effects& out) {
     for (const NodeId& node : work.record.custodians) {
         if (shared_.members.is_away(node, now)) continue;
         // A grant takes a frame in each direction, and makes the custodian read a dormant task.
-        if (work.is_unsold() && checks_.is_enabled()) {
+        if (work.is_unsold()) {
             checks_.ask(node, grant.task, grant.epoch, out);
         } else {
             out.send(node, grant);
@@ -421,12 +421,10 @@ void Announcer::answer_duty(const Duty& asked, Progress& answer) {
     Work* work = find(asked.task);
     Duty duty{asked.task, asked.epoch, DutyNote::unknown};
     if (row != nullptr && stored().epoch_of(*row) >= asked.epoch) {
-        const bool vouches = checks_.is_enabled();
-        if (vouches) backlog_.vouch(asked.task);
-        duty = {asked.task, stored().epoch_of(*row),
-                vouches ? DutyNote::waiting : DutyNote::active};
+        backlog_.vouch(asked.task);
+        duty = {asked.task, stored().epoch_of(*row), DutyNote::waiting};
     } else if (work != nullptr && work->stage != Stage::joining && work->epoch() >= asked.epoch) {
-        const bool vouches = checks_.is_enabled() && work->is_unsold();
+        const bool vouches = work->is_unsold();
         if (vouches) checks_.vouch(work->is_vouched);
         duty = {asked.task, work->epoch(), vouches ? DutyNote::waiting : DutyNote::active};
     }

@@ -159,12 +159,7 @@ void Backlog::check_awaited(BootTime now, Effects& out) {
         checked_ = each->first;
         const Epoch epoch = rows_.epoch_of(*rows_.find(checked_));
         for (const NodeId& node : custodians_of(checked_)) {
-            if (!members_.is_alive(node)) continue;
-            if (checks_.is_enabled()) {
-                checks_.ask(node, checked_, epoch, out);
-            } else {
-                ask_state(node, checked_, out);
-            }
+            if (members_.is_alive(node)) checks_.ask(node, checked_, epoch, out);
         }
     }
     if (each != waits_.end()) return;

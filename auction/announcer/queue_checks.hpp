@@ -24,11 +24,6 @@ public:
     // I2. The version never becomes zero, which a frame cannot carry.
     QueueChecks(std::uint64_t seed, Boot boot) : version_(draw(seed, 9, boot.value) / 2 + 1) {}
 
-    // Below level 16, other nodes do not know these checks.
-    void enable() { is_enabled_ = true; }
-
-    [[nodiscard]] bool is_enabled() const { return is_enabled_; }
-
     [[nodiscard]] std::uint64_t version() const { return version_; }
 
     [[nodiscard]] std::size_t vouched_count() const { return vouched_; }
@@ -61,7 +56,6 @@ public:
     }
 
 private:
-    bool is_enabled_ = false;
     std::uint64_t version_;
     std::size_t vouched_ = 0;
     std::map<NodeId, Progress> questions_;  // of this tick

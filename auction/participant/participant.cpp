@@ -340,7 +340,7 @@ Participant::Job& Participant::assign(const AcceptProposal& message, WorkerId wo
     job.given = message.epoch;
     job.runner = message.epoch.granter;
     job.worker = worker;
-    job.began_plain = has_level_16_;
+    job.began_plain = true;
     job.renewed = now.boot_time;
     job.renew_at = now.boot_time + timing_.renew_every();
     job.awarded = now.boot_time;

@@ -79,6 +79,7 @@ struct Fault {
     // With `retry_after`: the task is given up once it has failed for so long, unless it has a
     // `retry_for` of its own. Zero: it may be postponed for ever.
     Duration outage_for{};
+    std::string tag{};  // of a decline
 };
 
 // The serve call that a slot belongs to.
@@ -180,8 +181,6 @@ public:
 
     // Bids no more; drain() hands back what runs besides.
     void refuse_new(bool refuse) { refuses_new_ = refuse; }
-
-    void use_level_16() { has_level_16_ = true; }
 
     // It has no use for a worker any more.
     void on_member_gone(const NodeId& node) { turned_away_.forget(node); }
@@ -287,7 +286,7 @@ private:
         bool is_followed = false;             // the node wants LogNews
         bool is_suspending = false;
         bool has_lost_steps = false;  // its result may contradict the log, so it must not count
-        bool began_plain = false;     // at level 16, and it has neither written nor waited since
+        bool began_plain = false;     // it began in this boot, and has neither written nor waited
 
         std::map<CallId, std::vector<Wait>> waits;
         Duration stuck_after{};  // zero: the handler has not started
@@ -404,7 +403,6 @@ private:
     std::deque<TaskId> ended_order_;
     std::vector<TaskId> half_kept_;  // results of the last boot that nobody can use
     bool refuses_new_ = false;
-    bool has_level_16_ = false;
 
     std::vector<Assignment> assignments_;
     std::vector<Stopped> stopped_;

@@ -59,7 +59,7 @@ Value with_task_cost(const Value& task, const HttpClient& client, Terminal& term
     Value::Map document = map_of(task);
     if (cost) {
         document["cost"] = std::move(*cost);
-    } else if (cost.error().name != "upgrade_needed") {
+    } else {
         terminal.note("the cost is not known: " + cost.error().message);
     }
     return document;

@@ -16,8 +16,8 @@ STARLING_DESCRIBE(Emission, award, chunks, number)
 STARLING_DESCRIBE(EmitReport, counts, error)
 STARLING_DESCRIBE(EmitReports, items)
 STARLING_DESCRIBE(OutputQuestion, id, text, options, to, is_open)
-STARLING_DESCRIBE_LATER(OutputChunk, (index, data, step, cursor, is_void), task, skill, agent,
-                        question, failure)
+STARLING_DESCRIBE(OutputChunk, index, data, step, cursor, is_void, task, skill, agent, question,
+                  failure)
 STARLING_DESCRIBE(OutputPage, items, last, ended)
 
 }  // namespace starling

@@ -40,14 +40,11 @@ STARLING_DESCRIBE(OverviewNode, id, name, state, self, voter, reported, agents, 
 STARLING_DESCRIBE(OverviewAgent, agent, health, nodes, programs, slots, busy, decision_p95,
                   decisions, actions_per_hour, failed)
 STARLING_DESCRIBE(AttentionItem, name, severity, kind, thing, title, detail, command)
-STARLING_DESCRIBE_LATER(OverviewSkill,
-                        (skill, done, failed, duration_p50, duration_p95, duration_max), tasks,
-                        task_p50, task_p95, task_max)
-STARLING_DESCRIBE_LATER(Overview,
-                        (node, name, mesh_name, at_ms, window, from_ms, step, since_ms, partial,
-                         missing, gauges, rollbacks, lagging_group, counts, quorum, nodes, agents,
-                         attention, attention_total),
-                        skills)
+STARLING_DESCRIBE(OverviewSkill, skill, done, failed, duration_p50, duration_p95, duration_max,
+                  tasks, task_p50, task_p95, task_max)
+STARLING_DESCRIBE(Overview, node, name, mesh_name, at_ms, window, from_ms, step, since_ms, partial,
+                  missing, gauges, rollbacks, lagging_group, counts, quorum, nodes, agents,
+                  attention, attention_total, skills)
 STARLING_DESCRIBE(FeedItem, topic, at_ms, count, names, more)
 
 }  // namespace starling

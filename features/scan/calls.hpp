@@ -30,7 +30,7 @@ struct ScanPage {
     std::optional<std::chrono::nanoseconds> as_of{};
     std::uint64_t moment = 0;  // as of which it shows the strict keys
 
-    STARLING_FIELDS_LATER((rows, entries, next, more, partial, as_of), moment)
+    STARLING_FIELDS(rows, entries, next, more, partial, as_of, moment)
 };
 
 // Reads the keys that meet all four conditions, except those under starling/.

@@ -110,6 +110,7 @@ struct TaskAttempt {
     std::chrono::nanoseconds took{};
     std::string worker{};  // the agent that ran it
     bool afresh = false;   // it discarded the records of earlier runs; only Node::task has it
+    std::string tag{};     // of a decline, for other workers to compare; see calls::decline_run
 };
 
 // Everything that the custodians know about a task.
@@ -257,7 +258,6 @@ struct ServeOptions {
     std::string revision{};  // builds with the same agent name and revision need no acceptance
     // From a pattern (Differences) to "add", "repeat" or "reuse". It accepts nothing.
     std::map<std::string, std::string> changed{};
-    bool exact = false;  // fail with upgrade_needed while the mesh cannot apply these rules
     // The default of StepOptions::repeatable for the steps of these skills. It needs a build.
     bool repeatable = false;
 };

@@ -90,7 +90,7 @@ struct STARLING_EXPORT AdmitReport {
 namespace calls {
 
 // Lets another build continue tasks. Stopped tasks run again, even under the same build.
-// Errors: build_not_found, acceptances_full, invalid, task_not_found, no_quorum, upgrade_needed.
+// Errors: build_not_found, acceptances_full, invalid, task_not_found, no_quorum.
 [[nodiscard]] STARLING_EXPORT Request<AcceptedTasks> accept_tasks(const Acceptance& acceptance);
 
 // Counts the tasks that no attached worker of their skill may continue; an empty skill means all.

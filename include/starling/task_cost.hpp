@@ -104,11 +104,11 @@ namespace calls {
 
 // Adds one request to the cost of a task with a key. Call it inside the step that makes the
 // request, so that a replay does not report it again. `counts` is false if the run is over; a
-// cancelled task still stores the report. Errors: needs_key, usage_malformed, upgrade_needed.
+// cancelled task still stores the report. Errors: needs_key, usage_malformed.
 [[nodiscard]] STARLING_EXPORT Request<TaskReport> report_usage(const Award& award,
                                                                const ModelUsage& usage);
 
-// Reads up to 10,000 tasks, for up to 10 s. Errors: task_not_found, upgrade_needed, overloaded.
+// Reads up to 10,000 tasks, for up to 10 s. Errors: task_not_found, overloaded.
 [[nodiscard]] STARLING_EXPORT Request<TaskCost> task_cost(const std::string& id);
 
 }  // namespace calls

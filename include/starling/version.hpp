@@ -9,9 +9,9 @@
 
 // CMake writes these lines (cmake/starling_version.cmake).
 #define STARLING_VERSION_MAJOR 0
-#define STARLING_VERSION_MINOR 4
+#define STARLING_VERSION_MINOR 5
 #define STARLING_VERSION_PATCH 0
-#define STARLING_VERSION_TEXT "0.4.0"
+#define STARLING_VERSION_TEXT "0.5.0"
 
 namespace starling {
 

@@ -12,7 +12,7 @@ STARLING_DESCRIBE(Published, id, copies, version)
 STARLING_DESCRIBE(CloudEvent, type, subject, id, data, attributes, node, agent, reason, trace,
                   published_ms, age, place, late, traceparent)
 STARLING_DESCRIBE_LATER(EventQuery, (type, after, since_ms, max, wait, by_time, subject), newest)
-STARLING_DESCRIBE_LATER(EventPage, (events, last, more), gap)
+STARLING_DESCRIBE(EventPage, events, last, more, gap)
 
 }  // namespace starling
 

@@ -17,8 +17,8 @@ STARLING_DESCRIBE(GroupOptions, group, type, agent, out, batch, slots, since_ms,
 STARLING_DESCRIBE(GroupWork, id, events, attempt, failures, consumer, stop, timed_out, traceparent)
 STARLING_DESCRIBE(WorkReport, id, end, output, reason, after, agreed, set, group)
 STARLING_DESCRIBE(WorkReported, counts)
-STARLING_DESCRIBE_LATER(
-    GroupInfo, (group, type, lag, oldest, members, repeated, dead, dropped, alarm, ordered), lost)
+STARLING_DESCRIBE(GroupInfo, group, type, lag, oldest, members, repeated, dead, dropped, alarm,
+                  ordered, lost)
 STARLING_DESCRIBE(RejectedEvent, group, reason, event)
 STARLING_DESCRIBE(RejectedPage, events, last, more)
 STARLING_DESCRIBE(GroupList, groups)

@@ -19,8 +19,8 @@ namespace starling::node {
 // Keep the layout of the previous release. After a change of a call, add or replace one unreleased
 // layout.
 inline constexpr auto call_layouts = std::to_array<std::string_view>({
-    "1dea576be75cf454",  // 0.3.0
     "d03fef44361b8323",  // 0.4.0
+    "4f21a90bec1c1940",  // 0.5.0
 });
 
 }  // namespace starling::node

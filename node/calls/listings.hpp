@@ -14,12 +14,10 @@ constexpr MatchKind last_of(MatchKind) {
 }
 
 STARLING_DESCRIBE(PrefixQuery, prefix, delimiter, after, max)
-STARLING_DESCRIBE_LATER(KeyPrefix, (prefix, keys, exact, strict), is_volatile)
+STARLING_DESCRIBE(KeyPrefix, prefix, keys, exact, strict, is_volatile)
 STARLING_DESCRIBE(PrefixPage, entries, prefixes, more, last, as_of)
-STARLING_DESCRIBE_LATER(KeyRule,
-                        (key, prefix, strict, owner, field_owners, contract, merge, preferred,
-                         negotiate, arbiter, escalate, defers_to, ttl, vector),
-                        is_volatile)
+STARLING_DESCRIBE(KeyRule, key, prefix, strict, owner, field_owners, contract, merge, preferred,
+                  negotiate, arbiter, escalate, defers_to, ttl, vector, is_volatile)
 STARLING_DESCRIBE(Match, kind, id, title, detail)
 STARLING_DESCRIBE(MatchList, matches, more, partial)
 

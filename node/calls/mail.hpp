@@ -34,14 +34,13 @@ struct MailSendAsk {
 
     Letter letter;
     WriteOptions options{};
-    bool is_single_copy = false;  // as in WriteAsk
 
     Footprint footprint() const {
         return {Target::none(), Growth::memory, Actor::agent(options.agent)};  // for its id
     }
 
     std::string& trace_field() { return options.trace; }
-    STARLING_FIELDS_LATER((letter, options), is_single_copy)
+    STARLING_FIELDS(letter, options)
 };
 
 struct MailFindAsk {

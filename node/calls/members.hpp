@@ -40,10 +40,9 @@ constexpr Phase last_of(Phase) {
 }
 
 STARLING_DESCRIBE(MemberHop, id, round_trip_us)
-STARLING_DESCRIBE_LATER(Member,
-                        (id, name, state, mode, addresses, boot, incarnation, accusers, voter, self,
-                         last_heard, vacant, spare, api, api_pin, linked, round_trip_us),
-                        ephemeral, via, hops)
+STARLING_DESCRIBE(Member, id, name, state, mode, addresses, boot, incarnation, accusers, voter,
+                  self, last_heard, vacant, spare, api, api_pin, linked, round_trip_us, ephemeral,
+                  via, hops)
 STARLING_DESCRIBE(MemberPage, members, more, last)
 STARLING_DESCRIBE(MemberEvent, phase, member, before, cause)
 
@@ -60,8 +59,9 @@ STARLING_DESCRIBE_LATER(Status,
                          alive, suspect, dead, left, absent, links, converged, as_of, oldest_batch,
                          last_turn, free_bytes, history_bytes, history_limit, vacant_seats,
                          unreached, voters, voters_available, voters_needed, failures_tolerated,
-                         spares, needs_recovery, recovered_ms, removed, removed_voters, rotations),
-                        voters_awaited, stalled_members, routed_links, has_map)
+                         spares, needs_recovery, recovered_ms, removed, removed_voters, rotations,
+                         voters_awaited, stalled_members, routed_links, has_map),
+                        version)
 STARLING_DESCRIBE(Metric, name, value)
 STARLING_DESCRIBE(Histogram, name, bounds, counts, sum)
 STARLING_DESCRIBE(Metrics, counters, gauges, histograms)

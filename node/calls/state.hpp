@@ -28,10 +28,8 @@ STARLING_DESCRIBE_LATER(WriteOptions,
 STARLING_DESCRIBE_LATER(Written, (version, copies), values, node, sequence)
 
 STARLING_DESCRIBE(Act, id, agent, what, began_ms, runs)
-STARLING_DESCRIBE_LATER(Entry,
-                        (key, type, values, sum, version, node, agent, reason, trace, written_ms,
-                         age, conflicted, acts, behind, traceparent, cause, expires_ms),
-                        unavailable)
+STARLING_DESCRIBE(Entry, key, type, values, sum, version, node, agent, reason, trace, written_ms,
+                  age, conflicted, acts, behind, traceparent, cause, expires_ms, unavailable)
 
 // The values of an entry are all elements of a set.
 inline void read_struct(Reader& in, Entry& entry) {
@@ -43,12 +41,9 @@ STARLING_DESCRIBE_LATER(Rival, (value, version, node, agent, reason, written_ms)
                         deleted, type)
 STARLING_DESCRIBE(Contest, key, type, values, rung, state)
 STARLING_DESCRIBE(ContestPage, contests, more, last)
-STARLING_DESCRIBE_LATER(StateChange, (phase, entry, removed, remote, lost, staleness, expired),
-                        partial)
-STARLING_DESCRIBE_LATER(PastChange,
-                        (action, type, value, amount, version, node, agent, reason, trace,
-                         written_ms, age, value_gone, act, expires_ms, expired),
-                        sequence)
+STARLING_DESCRIBE(StateChange, phase, entry, removed, remote, lost, staleness, expired, partial)
+STARLING_DESCRIBE(PastChange, action, type, value, amount, version, node, agent, reason, trace,
+                  written_ms, age, value_gone, act, expires_ms, expired, sequence)
 STARLING_DESCRIBE(HistoryPage, changes, last, more, since_ms)
 
 }  // namespace starling
@@ -83,8 +78,6 @@ struct WriteAsk {
     std::vector<std::uint64_t> act_marks{};  // of the act that it begins (node/kit/act_marks.hpp)
     bool resolves = false;   // it ends the conflict of its one key, with the overwritten values
     bool adds_type = false;  // an import: the key may also have a value of another type
-    // The client has asked for exactly one copy. Clients of 0.3.0 send `copies` 1 for the default.
-    bool is_single_copy = false;
 
     Footprint footprint() const {
         // An id stays in memory for an hour. A deletion frees more than that takes.
@@ -95,8 +88,7 @@ struct WriteAsk {
     }
 
     std::string& trace_field() { return options.trace; }
-    STARLING_FIELDS_LATER((steps, options), is_transaction, act_marks, resolves, adds_type,
-                          is_single_copy)
+    STARLING_FIELDS_LATER((steps, options), is_transaction, act_marks, resolves, adds_type)
 };
 
 // Answered with an EntryPage: empty when there is no such key, by type otherwise.

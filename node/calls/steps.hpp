@@ -29,7 +29,7 @@ template <>
 inline constexpr std::size_t most_listed<RefusedCall> = 2 * limits::page_items;
 
 STARLING_DESCRIBE(RefusedCall, name, error)
-STARLING_DESCRIBE_LATER(BeginReport, (counts, suspend, keys, steps, refused), struck)
+STARLING_DESCRIBE(BeginReport, counts, suspend, keys, steps, refused, struck)
 STARLING_DESCRIBE(RequeuedTasks, tasks, count)
 STARLING_DESCRIBE(WokenTasks, tasks, more, last)
 

@@ -40,16 +40,13 @@ template <>
 inline constexpr std::size_t most_listed<RecordedCall> = limits::task_choices;
 
 STARLING_DESCRIBE(Divergence, reason, build, call, recorded, unused, changed, next)
-STARLING_DESCRIBE_LATER(RecordedCall,
-                        (name, kind, owned, inside, mark, build, left, before_save, newest,
-                         has_result, failed, built_on),
-                        owed, unless_saved)
+STARLING_DESCRIBE(RecordedCall, name, kind, owned, inside, mark, build, left, before_save, newest,
+                  has_result, failed, built_on, owed, unless_saved)
 STARLING_DESCRIBE_LATER(RunChoices, (choices, replayed), diverged)
 STARLING_DESCRIBE(StepKey, name, key, failures)
-STARLING_DESCRIBE_LATER(TaskReplay,
-                        (choices, next_choice, key_suffix, keys, unfit, sent_ms, predates_choices),
-                        mesh, rules, saved_at, build, path, aliases, owner)
-STARLING_DESCRIBE_LATER(TaskStep, (name, kind, value, details), at_ms)
+STARLING_DESCRIBE(TaskReplay, choices, next_choice, key_suffix, keys, unfit, sent_ms,
+                  predates_choices, mesh, rules, saved_at, build, path, aliases, owner)
+STARLING_DESCRIBE(TaskStep, name, kind, value, details, at_ms)
 STARLING_DESCRIBE_LATER(TaskStepInfo, (name, kind, recorded_ms, bytes, summary, task), took,
                         failures, error, owned)
 STARLING_DESCRIBE_LATER(TaskWaitInfo, (name, kind, until_ms, task, subject), owned)
@@ -59,7 +56,8 @@ STARLING_DESCRIBE_LATER(TaskOffer,
                          bid_within, at_ms, after, when, check),
                         if_dead, source, quorum, retry_for, order_key)
 STARLING_DESCRIBE_LATER(TaskAttempt,
-                        (epoch, node, outcome, reason, executed, awarded_ms, took, worker), afresh)
+                        (epoch, node, outcome, reason, executed, awarded_ms, took, worker), afresh,
+                        tag)
 STARLING_DESCRIBE(BidRequest, id, skill, payload, task, key, agent, trace, within, traceparent)
 STARLING_DESCRIBE(BidEntry, agent, node, cost, seconds, confidence, reliability, score, reason,
                   outcome)
@@ -84,10 +82,9 @@ STARLING_DESCRIBE(TaskPage, tasks, last, more, partial, counts)
 
 STARLING_DESCRIBE(Award, task, epoch)
 STARLING_DESCRIBE(TaskReport, counts)
-STARLING_DESCRIBE_LATER(Assignment,
-                        (award, skill, payload, key, trace, attempt, deadline, run_limit, agent,
-                         deadline_left, behind, bid, traceparent, steps, saved, inputs, feedback),
-                        replay)
+STARLING_DESCRIBE(Assignment, award, skill, payload, key, trace, attempt, deadline, run_limit,
+                  agent, deadline_left, behind, bid, traceparent, steps, saved, inputs, feedback,
+                  replay)
 
 }  // namespace starling
 
@@ -316,9 +313,10 @@ struct TaskDeclineAsk {
     std::string reason;
     std::optional<RunChoices> choices{};
     bool is_final = false;
+    std::string tag{};
 
     Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
-    STARLING_FIELDS_LATER((award, reason), choices, is_final)
+    STARLING_FIELDS_LATER((award, reason), choices, is_final, tag)
 };
 
 struct PermitYieldAsk {

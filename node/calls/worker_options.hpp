@@ -39,7 +39,6 @@ struct WorkerOptions {
           build(options.build.value_or("")),
           revision(options.revision),
           changed(Value::Map(options.changed.begin(), options.changed.end())),
-          exact(options.exact),
           repeatable(options.repeatable) {
         if (options.changed.empty()) changed = {};
     }
@@ -65,7 +64,7 @@ struct WorkerOptions {
     std::string build{};
     std::string revision{};
     Value changed{};
-    bool exact = false;
+    bool exact = false;  // Clients of 0.4.0 send this, and nothing reads it.
     bool repeatable = false;
 
     STARLING_FIELDS_LATER((skills, slots, agent, session, description, labels, bid, bidders), grace,

@@ -40,7 +40,6 @@ Request<Published> publish(const Publication& event, const WriteOptions& options
             ? WriteStep::publish(event)
             : WriteStep::publish({event.type, event.data, event.subject, id, event.attributes});
     node::WriteAsk ask{{std::move(step)}, std::move(own)};
-    ask.is_single_copy = options.copies == 1;
     return detail::request_of(std::move(ask), [id](const Written& written) {
         return Published{id.empty() ? written.version : id, written.copies, written.version};
     });

@@ -4,7 +4,7 @@
 namespace starling::calls {
 
 Request<Published> send(const Letter& letter, const WriteOptions& options) {
-    return detail::request_of(node::MailSendAsk{letter, options, options.copies == 1});
+    return detail::request_of(node::MailSendAsk{letter, options});
 }
 
 Request<Mail> find_message(const MailName& name) {

@@ -22,8 +22,7 @@ WriteStep policy_step(WriteAction action, const Value& rules, const PolicyOption
 }  // namespace
 
 Request<Written> write(const std::vector<WriteStep>& steps, const WriteOptions& options) {
-    return detail::request_of(
-        node::WriteAsk{.steps = steps, .options = options, .is_single_copy = options.copies == 1});
+    return detail::request_of(node::WriteAsk{steps, options});
 }
 
 Request<Written> transact(const std::vector<WriteStep>& steps, const WriteOptions& options) {

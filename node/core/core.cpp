@@ -102,7 +102,7 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
                records, now),
       members(std::make_unique<MemberService>(gossip, setup.genesis, quorum.registers(), router)),
       blobs(records, gossip, setup.boot, now.boot_time),
-      clock(gossip, quorum, level, records, now),
+      clock(gossip, quorum, records, now),
       services(Cores{setup, gossip,   links,     router, store,    quorum,  auctions, rules,
                      hooks, calls,    decisions, causes, step_ids, blobs,   permits,  clock,
                      level, departed, marks,     health, verifier, records, now},
@@ -346,7 +346,8 @@ FrameVerdict NodeCore::open(const NodeId& from, const FrameHeader& header, ByteV
         return parts_->refuse_protocol(from, header, now, out);
     }
     const FrameRow* row = row_of(header.kind);
-    if (row == nullptr) return FrameVerdict::unknown_kind;
+    // Below its level, a kind is unknown to the previous release, so no node may act on it.
+    if (row == nullptr || header.version < level_of(header.kind)) return FrameVerdict::unknown_kind;
     if (body.size() > row->body_bytes) return FrameVerdict::malformed;
     if (from != id()) {
         // Who greeted over this link was known then, and no member is ever quite forgotten.

@@ -203,10 +203,7 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
     if (due) direct_writes.on_tick(now, out);
     if (due) tell_even(now.boot_time, out);
     members->on_tick(turn(now, out));
-    if (level.current() >= level_16) {
-        marks.list_boots();
-        auctions.use_level_16();
-    }
+    if (level.current() >= level_17) auctions.use_level_17();
     marks.on_tick(setup.key, links.linked(), now, out);
     want_vouchers(now, out);
     want_receivers(now, out);

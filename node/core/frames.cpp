@@ -375,7 +375,6 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     quorum_row<quorum::Read, &Quorum::on_read>("read"),
     quorum_row<quorum::ReadOk, &Quorum::on_read_ok>("read_ok"),
     quorum_row<quorum::DecisionOpened, &Quorum::on_decision_opened>("decision_opened"),
-    quorum_row<quorum::LeaseFreed, &Quorum::on_lease_freed>("lease_freed"),
     quorum_row<quorum::LeaseWanted, &Quorum::on_lease_wanted>("lease_wanted"),
     quorum_row<quorum::LeaseQueue, &Quorum::on_lease_queue>("lease_queue"),
     quorum_row<quorum::Seats, &Quorum::on_seats>("seats"),

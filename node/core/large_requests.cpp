@@ -209,7 +209,7 @@ std::optional<Error> LargeRequest::cut(AllAnswersAsk& ask) {
 // ------------------------------------------------------------------------------ writes that wait
 
 WriteOutline outline_of(const WriteAsk& ask) {
-    WriteOutline outline{{}, ask.options.copies, false, ask.is_single_copy};
+    WriteOutline outline{{}, ask.options.copies};
     for (const WriteStep& step : ask.steps) {
         outline.keys.push_back(step.key);
         outline.has_event = outline.has_event || step.action == WriteAction::publish;
@@ -218,7 +218,7 @@ WriteOutline outline_of(const WriteAsk& ask) {
 }
 
 WriteOutline outline_of(const MailSendAsk& ask) {
-    return {{mail_type(ask.letter.to)}, ask.options.copies, true, ask.is_single_copy};
+    return {{mail_type(ask.letter.to)}, ask.options.copies, true};
 }
 
 WriteOutline outline_of(const ImportAsk& ask) {
@@ -266,9 +266,9 @@ void hold_write(NodeCore::Parts& parts, CallId call, WriteOutline outline, const
     const auto is_strict = [&](const std::string& key) {
         return !outline.has_event && needs_voters(parts.rules.policy().storage_of(key));
     };
-    const bool stays_here = outline.is_single_copy && std::ranges::none_of(outline.keys, is_strict);
+    const bool stays_here = outline.copies == 1 && std::ranges::none_of(outline.keys, is_strict);
     const bool needs_second =
-        outline.has_event && !outline.is_single_copy && parts.gossip.belonging_count() > 1;
+        outline.has_event && outline.copies != 1 && parts.gossip.belonging_count() > 1;
     const std::size_t promised = std::max<std::size_t>(outline.copies, needs_second ? 2 : 1);
     auto then = [&parts, call, promised, rights = turn.rights, run = std::move(run),
                  context = turn.context == nullptr ? CallContext() : *turn.context](

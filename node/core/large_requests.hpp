@@ -81,9 +81,8 @@ private:
 // What BlobWrites needs to know of a write.
 struct WriteOutline {
     std::vector<std::string> keys;  // and types of events
-    std::uint32_t copies = 1;       // that the client has asked for
+    std::uint32_t copies = 0;       // that the client has asked for; 0: the default
     bool has_event = false;
-    bool is_single_copy = false;
     std::vector<BlobRef> blobs{};
     BlobWrites::Prepare prepare{};
     bool awaits_time = false;

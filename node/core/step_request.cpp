@@ -186,8 +186,7 @@ bool StepRequest::fill_once(std::string& id, OnceCall once) {
     once.is_chosen = !id.empty() && !is_provisional;
     once.arguments = arguments_with(is_provisional ? id.substr(provisional_id_bytes) : "");
     if (is_provisional && !step_.after.empty()) once.after = arguments_with(step_.after);
-    const std::string function = ids_.receipts().compares_writes() ? "" : step_.function;
-    once.shape = short_hash(view_of(function), once.shape << 16U | Ask::call.number);
+    once.shape = short_hash({}, once.shape << 16U | Ask::call.number);
     const bool is_filled = fill(id, Ask::call);
     if (is_filled || once.is_chosen) once.id = id;
     once_ = std::move(once);
@@ -200,7 +199,6 @@ bool StepRequest::fill_once(std::string& id, OnceCall once) {
 
 template <class Ask>
 void StepRequest::fill_overwrite(std::string& id, OnceCall once, const Hasher& matched) {
-    if (!ids_.receipts().compares_writes()) return static_cast<void>(fill(id, Ask::call));
     fill_once<Ask>(id, std::move(once));
     once_->arguments = Hasher(matched).add(Ask::call.number).finish64();
 }

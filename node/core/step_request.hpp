@@ -69,8 +69,8 @@ private:
     template <class Ask>
     bool fill_once(std::string& id, OnceCall once);
 
-    // As fill_once(), but below level 16 as fill(). Its id also depends on the step's failures, so
-    // that it is made anew if it has no receipt. `matched` has the arguments without those.
+    // As fill_once(), but the id also depends on the step's failures, so that the request is made
+    // anew if it has no receipt. `matched` has the arguments without those.
     template <class Ask>
     void fill_overwrite(std::string& id, OnceCall once, const Hasher& matched);
     void identify_overwrite(WriteAsk& ask);

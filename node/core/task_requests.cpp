@@ -160,8 +160,7 @@ bool ends_in_doubt(const Serving& request, const Ask& ask) {
                 stop.reason = ask.reason;
             }
         }
-        if (request.parts.level.current() >= level_16)
-            stop.next = commands_after_write(request, *award, stop.call);
+        stop.next = commands_after_write(request, *award, stop.call);
         stop_run(request, ask.award, ask.choices, stop);
         return true;
     }
@@ -272,10 +271,6 @@ void on(const Serving& request, const TaskHandBackAsk& ask) {
 }
 
 void on(const Serving& request, const TaskServeAsk& ask) {
-    if (ask.options.exact) {
-        if (const auto refusal = request.parts.level.refusal(level_16, request.parts.gossip))
-            return refuse_with(request, *refusal);
-    }
     WorkerService& workers = request.parts.the<WorkerService>();
     workers.on(request.call, ask, request.turn);
     if (!workers.is_serving(request.call)) return;  // refused

@@ -55,7 +55,7 @@ struct Receipt {
     std::uint64_t chosen = 0;  // a hash of the id that the client chose, or 0
     std::vector<std::uint64_t> keys{};
     std::uint64_t shape = 0;
-    std::string code{};
+    std::string code{};  // Only receipts from before level 16 have one, and nothing reads it.
     std::string label{};
     std::string node{};  // if its id names it at that node only
     Bytes response{};

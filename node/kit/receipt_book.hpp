@@ -82,10 +82,6 @@ public:
     // Without an error, the call is to be served from the start. It gets a turn without a context.
     using Release = std::function<void(const std::optional<Error>& error, const Turn& turn)>;
 
-    // Whether the mesh has level 16, from which overwrites have receipts, and other arguments and
-    // not other code make a different write.
-    [[nodiscard]] virtual bool compares_writes() const = 0;
-
     // Unless the call is refused, held or done, its response becomes a receipt.
     [[nodiscard]] virtual ReceiptVerdict recall(CallId call, const StepContext& step, OnceCall once,
                                                 const Turn& turn) = 0;

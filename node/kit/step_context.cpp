@@ -26,13 +26,7 @@ bool take_step_code(std::string_view items, StepContext& step) {
         items.remove_prefix(item.size() + 1);
         const std::size_t border = item.find('=');
         if (border == std::string_view::npos) return false;
-        if (item.starts_with("function=")) {
-            step.function = item.substr(border + 1);
-        } else if (item.starts_with("after=")) {
-            step.after = item.substr(border + 1);
-        } else {
-            step.code.append(step.code.empty() ? "" : ",").append(item);
-        }
+        if (item.starts_with("after=")) step.after = item.substr(border + 1);
     }
     return true;
 }

@@ -23,14 +23,10 @@ struct StepContext {
     std::uint64_t execution = 0;  // a hash of the epoch, the failures and the key
     std::string key{};
 
-    // The client describes the code that makes this call. Each may be empty, and from level 16 only
-    // `after` counts.
-    std::string code{};      // NAME=HASH for each source file, with commas between them
-    std::string function{};  // a hash of the function that computes the call's values
-    std::string after{};     // the end of its provisional id, had the function run before
+    std::string after{};  // the end of the call's provisional id, had its function run before
 
     // Nothing unless the text has the form of step_context(). FAILURES may be followed by items
-    // of the form ,NAME=HASH. The names `function` and `after` set those fields.
+    // of the form ,NAME=HASH. Only the name `after` has an effect.
     [[nodiscard]] static std::optional<StepContext> from(std::string_view text);
 };
 

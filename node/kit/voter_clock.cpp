@@ -2,7 +2,6 @@
 
 #include "base/mutant.hpp"
 #include "base/stored.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "quorum/quorum.hpp"
 
 #include <algorithm>
@@ -53,10 +52,9 @@ std::int64_t lead_over_boot_time(WallTime time, Moment now) {
 // The stored offset holds only for the same clock. If the machine has restarted with a clock that
 // is not set, the stored time is still closer than that clock.
 VoterClock::VoterClock(const gossip::Gossip& gossip, const quorum::Quorum& quorum,
-                       const MeshLevel& level, const RecordSource& records, Moment now)
+                       const RecordSource& records, Moment now)
     : gossip_(gossip),
       quorum_(quorum),
-      level_(level),
       own_lead_(lead_over_boot_time(now.wall, now)),
       unsure_until_(now.boot_time + voter_time_patience) {
     const auto bytes = records.read(Table::meta, view_of(mesh_time_key));
@@ -131,7 +129,6 @@ void VoterClock::begin_comparison(Moment now) {
 }
 
 void VoterClock::send_notices(WallTime time, const Turn& turn) const {
-    if (level_.current() < level_16) return;
     for (const NodeId& peer : turn.links) turn.out.send(peer, VoterTime{{}, wall_ms(time)});
 }
 
@@ -162,7 +159,7 @@ void VoterClock::store_mesh_time(bool has_moved, const Turn& turn) {
         return;
     }
     const bool is_due = has_moved || !stored_at_ || now >= *stored_at_ + mesh_time_stored_every;
-    if (!is_due || level_.current() < level_16) return;
+    if (!is_due) return;
     stored_at_ = now;
     turn.out.persist(
         Table::meta, view_of(mesh_time_key),

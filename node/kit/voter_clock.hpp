@@ -50,7 +50,7 @@ public:
     static constexpr std::int64_t tolerance_ms = 1000;
 
     // The first three outlive it.
-    VoterClock(const gossip::Gossip& gossip, const quorum::Quorum& quorum, const MeshLevel& level,
+    VoterClock(const gossip::Gossip& gossip, const quorum::Quorum& quorum,
                const RecordSource& records, Moment now);
 
     // `now` with the correction that gives the mesh time.
@@ -94,7 +94,6 @@ private:
 
     const gossip::Gossip& gossip_;
     const quorum::Quorum& quorum_;
-    const MeshLevel& level_;
     // A lead is a wall clock minus this node's boot-time clock, in milliseconds.
     std::map<NodeId, std::int64_t> leads_;
     std::int64_t lead_ = 0;

@@ -88,9 +88,8 @@ public:
         std::rotate(frames.begin(), frames.end() - 1, frames.end());
     }
 
-    // Nothing if all lanes are empty, or the window is full. Without a window, nothing waits. A
-    // frame that may not be cut leaves whole as soon as a fragment would.
-    [[nodiscard]] std::optional<Part> next(const SendWindow* window, bool may_cut) {
+    // Nothing if all lanes are empty, or the window is full. Without a window, nothing waits.
+    [[nodiscard]] std::optional<Part> next(const SendWindow* window) {
         if (empty()) return std::nullopt;
         const Lane lane = next_lane();
         Row& row = row_of(lane);
@@ -98,8 +97,7 @@ public:
         const std::size_t rest = frame.size - row.begun;
         const std::size_t share = window == nullptr ? rest : share_of(lane, rest, *window);
         if (share == 0) return std::nullopt;
-        const std::size_t size = may_cut ? share : rest;
-        return Part{&frame, row.begun, size, size == rest};
+        return Part{&frame, row.begun, share, share == rest};
     }
 
     // The part of next() has left.

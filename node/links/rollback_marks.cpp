@@ -85,7 +85,7 @@ bool Marks::is_of_a_copy(const Mark& mark) const {
 }
 
 void Marks::list_boot(Effects& out) {
-    if (!lists_boots_ || (!boots_.empty() && boots_.back() >= boot_)) return;
+    if (!boots_.empty() && boots_.back() >= boot_) return;
     if (boots_.size() >= marking_boots_max) boots_.erase(boots_.begin());
     boots_.push_back(boot_);
     Bytes record;

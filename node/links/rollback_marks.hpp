@@ -90,9 +90,6 @@ public:
     // From now on the records are of another journal, which this turn writes.
     [[nodiscard]] JournalId replace_journal(Effects& out);
 
-    // From now on the disk lists the boots that make marks (I2).
-    void list_boots() { lists_boots_ = true; }
-
     // At the end of a turn: `out` has its records and frames. `linked` is in ascending order.
     void on_tick(const SigningKey& key, std::span<const NodeId> linked, Moment now, Effects& out);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
@@ -119,7 +116,6 @@ private:
     std::uint64_t start_ = 0;
     std::uint64_t number_ = 0;
     std::vector<Boot> boots_;  // the last ones that made marks, ascending
-    bool lists_boots_ = false;
     bool vouched_for_ = false;
     bool is_requested_ = false;
     bool due_ = false;                // there is something to mark

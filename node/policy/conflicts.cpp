@@ -206,7 +206,7 @@ bool settle_conflict(crdt::View& view, const ConflictRule& rule) {
 }
 
 Bytes changed_fields(const crdt::View* view, const Value& next, const crdt::Dot& dot,
-                     crdt::Depth depth, bool is_tested) {
+                     bool is_tested) {
     const Value before = view == nullptr ? Value(Value::Map{}) : detail::unpacked(view->value);
     const auto* old = before.as<Value::Map>();
     const auto* fields = next.as<Value::Map>();
@@ -219,18 +219,15 @@ Bytes changed_fields(const crdt::View* view, const Value& next, const crdt::Dot&
     std::optional<crdt::FieldStamps> stamps;
     if (view != nullptr) {
         ancestry = crdt::Ancestry::in(view->value);
-        if (!ancestry.runs.empty()) depth = crdt::Depth::nested;
-        const bool is_full =
-            ancestry.clock.size() >= crdt::Ancestry::origins_max ||
-            (depth == crdt::Depth::top && ancestry.stamps.size() >= crdt::Ancestry::stamps_max);
-        if (!is_full) stamps = crdt::FieldStamps::in(ancestry, *old, depth);
+        if (ancestry.clock.size() < crdt::Ancestry::origins_max)
+            stamps = crdt::FieldStamps::in(ancestry, *old, crdt::Depth::nested);
         if (!stamps) ancestry = {.base = imprint_of(*view)};
     }
     if (!stamps) stamps.emplace();
-    stamps->change(*old, *fields, own, depth);
+    stamps->change(*old, *fields, own);
     ancestry.cover(own);
     if (is_tested) ancestry.tested = own;
-    stamps->store_in(ancestry, *fields, depth);
+    stamps->store_in(ancestry, *fields, crdt::Depth::nested);
     return ancestry.behind(next);
 }
 
@@ -240,7 +237,7 @@ Bytes tombstone_of(const crdt::View* view, const crdt::Dot& dot) {
     if (view == nullptr) return crdt::tombstone_with(value_bytes(nothing));
     crdt::View deleted = *view;
     if (crdt::Ancestry::in(view->value).clock.empty()) deleted.value = value_bytes(nothing);
-    return crdt::tombstone_with(changed_fields(&deleted, nothing, dot, crdt::Depth::nested));
+    return crdt::tombstone_with(changed_fields(&deleted, nothing, dot));
 }
 
 }  // namespace starling::node

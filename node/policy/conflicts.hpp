@@ -66,7 +66,7 @@ bool settle_conflict(crdt::View& view, const ConflictRule& rule);
 // The bytes of `next`, which a write with this dot makes of a settled view; null: of no value.
 // `is_tested`: the write has a condition.
 [[nodiscard]] Bytes changed_fields(const crdt::View* view, const Value& next, const crdt::Dot& dot,
-                                   crdt::Depth depth, bool is_tested = false);
+                                   bool is_tested = false);
 
 // The tombstone that a delete with this dot leaves of a settled view; null: of no plain value.
 [[nodiscard]] Bytes tombstone_of(const crdt::View* view, const crdt::Dot& dot);

@@ -81,6 +81,8 @@ public:
 
     // policy_malformed names the field that is wrong, or that this version does not know.
     [[nodiscard]] static Result<Policy> parse(const Value& document);
+    // The error of parse(), if it is about a field that this version does not know.
+    [[nodiscard]] static std::optional<Error> unknown_field(const Value& document);
 
     [[nodiscard]] const VoterRules& voters() const { return voters_; }
 
@@ -169,10 +171,6 @@ public:
     [[nodiscard]] Duration keep_worker(std::string_view skill) const {
         const auto found = worker_keeps_.find(skill);
         return found == worker_keeps_.end() ? Duration{0} : found->second;
-    }
-
-    [[nodiscard]] bool needs_level_16() const {
-        return storage().drops_dead_letters.has_value() || !worker_keeps_.empty();
     }
 
     [[nodiscard]] auction::Retries retries_of(std::string_view skill) const {

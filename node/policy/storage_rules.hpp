@@ -26,7 +26,7 @@ struct StorageRules {
     std::uint64_t steps = limits::steps_kept_bytes;
     std::uint64_t values = limits::blobs_stored_bytes;
     std::uint64_t memory = 0;                  // 0: only the control group limits it
-    std::optional<bool> drops_dead_letters{};  // when their pool is full; needs level 16
+    std::optional<bool> drops_dead_letters{};  // when their pool is full
 
     [[nodiscard]] static std::vector<std::string> fields();
 

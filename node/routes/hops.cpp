@@ -64,8 +64,7 @@ Hops::Hops(const RouterSetup& setup, const RouterHost& host, const Links& links,
       map_(setup.key.id().prefix()) {}
 
 bool Hops::may_run() const {
-    const std::size_t members = host_.belonging_count();
-    return host_.level() >= level_16 && members <= map_members_max;
+    return host_.belonging_count() <= map_members_max;
 }
 
 Duration Hops::patience(const NodeId& peer) const {

@@ -65,7 +65,6 @@ bool Router::on_frame(const NodeId& from, Kind kind, Reader& body, Moment now, E
     }
     routes::Packet packet;
     if (!routes::Packet::decode(body, packet)) return false;
-    if (parts.host.level() < level_16) return true;  // I3
     if (!parts.tunnels.on_packet(from, kind, packet, now, out)) return false;
     for (routes::Sighting& each : parts.tunnels.take_sightings()) {
         parts.pathfinder.on_sighting(std::move(each), now, out);
@@ -77,7 +76,7 @@ bool Router::on_frame(const NodeId& from, Kind kind, Reader& body, Moment now, E
 void Router::on_heard(const NodeId& from, const FrameHeader& header, BootTime now) {
     Parts& parts = *parts_;
     if (parts.pathfinder.on_heard(from)) parts.review_at = now;
-    if (parts.host.level() < level_16 || parts.tunnels.is_routed_from(from, header.link)) return;
+    if (parts.tunnels.is_routed_from(from, header.link)) return;
     parts.stalls.on_heard(from, header, now);
     if (header.kind != Kind::hello) {
         if (parts.hops.map() != nullptr) parts.hops.on_heard(from, now);
@@ -89,7 +88,6 @@ void Router::on_heard(const NodeId& from, const FrameHeader& header, BootTime no
 }
 
 bool Router::on_link(const LinkChanged& changed, BootTime now) {
-    if (parts_->host.level() < level_16) return true;
     parts_->review_at = now;
     return parts_->pathfinder.on_link(changed, now);
 }
@@ -109,7 +107,6 @@ void Router::forget(const NodeId& peer) {
 
 void Router::on_tick(const RouterTick& tick, Moment now, Effects& out) {
     Parts& parts = *parts_;
-    if (parts.host.level() < level_16) return;  // I3
     const BootTime time = now.boot_time;
     bool is_due = parts.pathfinder.on_conditions(tick, time);
     if (parts.hops.on_tick(tick.has_backlog, time, out)) is_due = parts.has_new_paths = true;

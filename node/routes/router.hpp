@@ -8,7 +8,6 @@
 // Invariants:
 //   I1  While direct links work, it sends nothing and takes no frame.
 //   I2  Its own frames travel only over direct links.
-//   I3  Below protocol level 16 it starts nothing.
 //
 // This header hides the parts, so that an edit of them does not recompile the node.
 // Not thread safe.

@@ -140,4 +140,4 @@ from .votes import VoteRequest as VoteRequest
 from .watches import LeaseInfo as LeaseInfo
 
 # The version of all of Starling: CMake and both pyproject.toml files read this line.
-__version__ = "0.4.0"
+__version__ = "0.5.0"

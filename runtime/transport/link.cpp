@@ -99,10 +99,9 @@ bool Link::greet(QueuedFrame& hello) {
 std::size_t Link::flush(std::uint8_t level, BootTime now) {
     if (state_ != State::open || (queue_.empty() && !look_at_)) return 0;
     read_acknowledgements(now);
-    const bool may_cut = level >= level_16;
     std::size_t count = 0;
-    while (const auto part = queue_.next(handshake_bytes_ ? &window_ : nullptr, may_cut)) {
-        Message fragment = part->is_whole() ? Message() : fragment_of(*part);
+    while (const auto part = queue_.next(handshake_bytes_ ? &window_ : nullptr)) {
+        zmq::message_t fragment = part->is_whole() ? zmq::message_t() : fragment_of(*part);
         if (!send(part->is_whole() ? part->frame->message : fragment, now)) {
             socket_->watch_room(true);
             if (socket_->has_room()) continue;  // asked in the same turn: no wake-up is lost
@@ -111,7 +110,7 @@ std::size_t Link::flush(std::uint8_t level, BootTime now) {
         }
         if (part->is_last) count += part->frame->frames;
         queue_.pop(*part);
-        if (may_cut && queue_.take_backlog_notice(now.time_since_epoch())) {
+        if (queue_.take_backlog_notice(now.time_since_epoch())) {
             queue_.push(framed({level, Kind::backlog, id_, node::sent_ms_of(now)},
                                encoded(node::BacklogNotice{})));
         }
@@ -141,7 +140,7 @@ bool Link::send_at_once(QueuedFrame& frame, BootTime now) {
     return is_free_for(frame.lane, frame.size, now) && send(frame.message, now);
 }
 
-bool Link::send(Message& message, BootTime now) {
+bool Link::send(zmq::message_t& message, BootTime now) {
     const std::size_t bytes = PushSocket::wire_size(message.size());
     if (!socket_->send(message)) return false;
     window_.on_sent(bytes, now.time_since_epoch());

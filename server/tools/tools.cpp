@@ -30,7 +30,6 @@ constexpr auto next_steps = std::to_array<Step>({
     {"conflict", "read the current value and decide again; pass its version as if_version"},
     {"condition_false", "state_get shows the value as it is now; decide again"},
     {"type_mismatch", "read the key with state_get; use another key, or the tool for its type"},
-    {"counter_not_deletable", "until a person finishes the upgrade, subtract it with state_add"},
     {"copies_missing",
      "do not repeat the call: it took effect here, and reaches other nodes when they reconnect"},
     {"not_ready", "the node is starting: call again in a few seconds"},

@@ -109,7 +109,6 @@ void UpgradeCheck::on_fault(const Fault& fault, Phase phase, Duration /*now*/) {
     if (forgets(fault.kind)) members_[fault.host].durable_level = protocol;
 }
 
-// A scenario has no `flip` if one bit can turn its first level into the second (sim/plan/flaw.cpp).
 void UpgradeCheck::on_frame(const FrameSeen& frame) {
     if (frame.level != second_level) return;
     on_level_used(frame.to, "it was sent a frame of the second level", frame.arrived);

@@ -100,7 +100,6 @@ void DeployLoad::replace_workers() {
         if (!accepted_ || clients_->state_of(host) != ProcessState::running) continue;
         node::WorkerOptions options({deploy_skill}, 8, "shop");
         options.build = code_of_version(version_).build;
-        options.exact = true;
         const auto on_item = [this, host, version = version_](ByteView item, bool last) {
             if (last) servers_.erase(host);
             auto news = node::answer_from<node::AssignmentNews>(decoder_, item);

@@ -65,7 +65,6 @@ void RivalLoad::attach_workers() {
             if (servers_.contains({host, code.agent})) continue;
             node::WorkerOptions options({rival_skill}, 4, code.agent);
             options.build = code.build;
-            options.exact = true;
             const auto on_item = [this, host, code](ByteView item, bool last) {
                 if (last) servers_.erase({host, code.agent});
                 auto news = node::answer_from<node::AssignmentNews>(decoder_, item);

@@ -54,8 +54,7 @@ WriteStep set_with_field(const Entry& entry, const std::string& field) {
 
 UpdateLoad::UpdateLoad(const LoadSetup& setup, const Plan& plan, Findings& findings)
     : PacedLoad(setup, findings, Pace(setup, update_pace_stream)),
-      rng_(setup.seed, update_choice_stream),
-      has_upgrade_(has_upgrade(plan)) {
+      rng_(setup.seed, update_choice_stream) {
     if (setup.rate == 0) return;
     expect_changes(findings);
     expect({counters_agree});
@@ -147,15 +146,6 @@ void UpdateLoad::plan_step(Key& key, std::uint32_t number, Step step, Duration a
 }
 
 void UpdateLoad::read(const Job& job, Step step) {
-    if (has_upgrade_ && job.key->shape != KeyShape::counter && !upgraded_.contains(job.host)) {
-        ask(job.host, node::UpgradeStatusAsk{},
-            [this, job, step](const Result<UpgradeStatus>& status, Duration) {
-                if (!status || status->level < level_16) return;
-                upgraded_.insert(job.host);
-                read(job, step);
-            });
-        return;
-    }
     ask(job.host, node::GetAsk{job.key->name, {}},
         [this, job, step](const Result<EntryPage>& page, Duration now) {
             if (!page || now >= setup_.until) return;
@@ -280,7 +270,6 @@ void UpdateLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool 
 
 void UpdateLoad::on_crash(std::uint32_t host) {
     drop_calls(calls_, host);
-    upgraded_.erase(host);
 }
 
 ChangedKey UpdateLoad::account_of(const Key& key) const {

@@ -10,8 +10,8 @@
 // Invariant:
 //   counters_agree  every node shows the same sum, even if a clone excuses that sum
 //
-// Each change first reads its key at its host. Only counters change at a node below level 16. A
-// host that will be removed or retired takes no part, because it may have the only copy of a write.
+// Each change first reads its key at its host. A host that will be removed or retired takes no
+// part, because it may have the only copy of a write.
 //
 // Not thread safe.
 #pragma once
@@ -98,9 +98,7 @@ private:
     [[nodiscard]] ChangedKey account_of(const Key& key) const;
 
     Rng rng_;
-    bool has_upgrade_;
     std::vector<std::uint32_t> hosts_;      // that take part
-    std::set<std::uint32_t> upgraded_;      // their processes are at level 16
     std::map<Duration, Duration> unquiet_;  // from, and until the mesh has recovered
     std::optional<Fault> clone_;            // the restore_disk of a disk that returns
     std::multimap<Duration, std::function<void(Duration now)>> timers_;

@@ -107,15 +107,14 @@ void Network::flush(std::uint32_t slot, Duration now) {
     Queue& queue = connection.sending->queue;
     node::SendWindow* window = has_window(connection) ? &connection.sending->window : nullptr;
     if (window != nullptr) window->age(now);
-    const bool may_cut = sender.level >= level_16;
     sender.queue_bytes -= queue.bytes();
-    auto part = queue.next(window, may_cut);
-    for (; part; part = queue.next(window, may_cut)) {
+    auto part = queue.next(window);
+    for (; part; part = queue.next(window)) {
         if (connection.pipe_bytes + part->frame->size > model_.pipe_bytes) break;
         enter_pipe(slot, *part, now);
         if (part->is_last) bodies_.release(part->frame->body);
         queue.pop(*part);
-        if (!may_cut || !queue.take_backlog_notice(now)) continue;
+        if (!queue.take_backlog_notice(now)) continue;
         const Bytes notice = encoded(node::BacklogNotice{});
         queue.push({Kind::backlog, bodies_.add(notice), Lane::membership,
                     limits::frame_header_bytes + notice.size()});

@@ -125,9 +125,12 @@ void Network::flip_bit(Flight& flight, Rng& rng) {
     if (is_believed(flight.head)) return spoil(flight, rng);
     const ByteView bytes = bodies_.view(flight.body);
     const std::uint64_t bit = rng.below((flight.head.size() + bytes.size()) * 8);
-    const auto mask = static_cast<std::uint8_t>(1U << (bit % 8));
+    auto mask = static_cast<std::uint8_t>(1U << (bit % 8));
     auto place = static_cast<std::size_t>(bit / 8);
     if (names_a_link(flight.head, place)) place = 0;
+    // One bit turns level 16 into 17. A node believes the level in an authenticated header, so that
+    // would be the lie of a member, and not the fault of a wire.
+    if (place == 0 && (flight.head[0] ^ mask) == protocol + 1) mask = 2;
     if (place < flight.head.size()) {
         flight.head.at(place) ^= mask;
         return;

@@ -23,9 +23,8 @@ TaskSpec long_task(Duration keep_worker = {}) {
 
 // The task runs at `first`, and `second` is free. A run ends only when the test says so.
 struct Outage : World {
-    explicit Outage(const TaskSpec& spec = long_task(), std::size_t coordinator = dan,
-                    bool has_level_16 = true)
-        : World({.nodes = 7, .detect = 2s, .voters = 3, .has_level_16 = has_level_16}) {
+    explicit Outage(const TaskSpec& spec = long_task(), std::size_t coordinator = dan)
+        : World({.nodes = 7, .detect = 2s, .voters = 3}) {
         set_handler([this](World&, std::size_t, const Assignment& run) { runs.push_back(run); });
         serve(first, "quote", 1, {});
         run(200ms);
@@ -257,11 +256,10 @@ TEST_CASE("a run is fenced if either run has written to the step log", "[auction
     world.check_done_by(second);
 }
 
-TEST_CASE("a run is fenced if it waits, needs a permit, or the mesh is below level 16",
-          "[auction][outages]") {
-    const int reason = GENERATE(0, 1, 2);
+TEST_CASE("a run is fenced if it waits or needs a permit", "[auction][outages]") {
+    const int reason = GENERATE(0, 1);
     CAPTURE(reason);
-    Outage world(long_task(), dan, reason != 2);
+    Outage world;
     world.isolate(first);
     world.run(4s);
     world.step(reason == 0 ? first : dan, [&](Auctions& core, Moment now, Effects& out) {

@@ -10,8 +10,7 @@ namespace {
 
 // Ann coordinates tasks for which there is no worker. With little room, most are only on the disks.
 struct Queue : World {
-    explicit Queue(bool has_level_16 = true, std::size_t count = 30)
-        : World({.nodes = 3, .has_level_16 = has_level_16}) {
+    explicit Queue(std::size_t count = 30) : World({.nodes = 3}) {
         if (GENERATE(false, true)) {
             for (const std::size_t node : {ann, bob, eve}) core(node).set_room(2000);
         }
@@ -51,7 +50,7 @@ struct Queue : World {
 };
 
 TEST_CASE("an unchanged queue costs each replica one frame in a period", "[auction][waiting]") {
-    Queue queue(true, 300);
+    Queue queue(300);
     TaskSpec other = quote();
     other.skill = "other";
     queue.serve(bob, other.skill, 1, 1ms);
@@ -114,9 +113,8 @@ TEST_CASE("a coordinator notices that a waiting task was cancelled without its k
     CHECK(queue.finished.size() == (is_awaited ? 1 : 0));
 }
 
-TEST_CASE("a coordinator vouches for no task below level 16", "[auction][waiting]") {
-    const bool has_level_16 = GENERATE(false, true);
-    Queue queue(has_level_16);
+TEST_CASE("a coordinator vouches for every waiting task", "[auction][waiting]") {
+    Queue queue;
     Invariants invariants;
     queue.core(ann).announcer().check(invariants);
     CHECK(invariants.broken().empty());
@@ -127,7 +125,7 @@ TEST_CASE("a coordinator vouches for no task below level 16", "[auction][waiting
     for (const auto& [task, row] : queue.core(bob).custodian().dormant().rows()) {
         if (row.vouched_in != 0) ++vouched;
     }
-    CHECK(vouched == (has_level_16 ? queue.tasks.size() : 0));
+    CHECK(vouched == queue.tasks.size());
 }
 
 }  // namespace

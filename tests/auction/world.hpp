@@ -33,7 +33,6 @@ struct WorldOptions {
     Duration detect = 300ms;      // from a crash to everybody's verdict
     Timing timing = {};
     std::size_t voters = 0;  // 0: as many as a mesh of this size has
-    bool has_level_16 = true;
 };
 
 class Disk : public RecordSource {

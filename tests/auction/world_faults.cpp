@@ -85,7 +85,6 @@ void World::restart(std::size_t node) {
     const auto electorate = host.disk.read(Table::meta, bytes_of("electorate"));
     setup.seats = seats_of(node, electorate ? electorate->front() : 0);
     host.core = std::make_unique<Auctions>(setup, host.disk, now());
-    if (options_.has_level_16) host.core->use_level_16();
     turn(node);
     for (std::size_t other = 0; other < hosts_.size(); ++other) {
         if (other == node) continue;

@@ -16,10 +16,6 @@ constexpr auto ann = World::ann;
 constexpr auto bob = World::bob;
 constexpr auto eve = World::eve;
 
-void begin_level_16(World& world) {
-    for (std::size_t node = 0; node < world.size(); ++node) world.store(node).use_level_16();
-}
-
 Operation deletion(const std::string& key) {
     Operation clear = Operation::clear(key);
     clear.value = tombstone_with(value_bytes(Value(Value::Map{})));
@@ -45,7 +41,6 @@ void purge(World& world, int looks = 8) {
 }
 
 void begin_mesh(World& world) {
-    begin_level_16(world);
     for (std::size_t node = 0; node < world.size(); ++node) world.store(node).begin_alone();
 }
 
@@ -138,7 +133,6 @@ TEST_CASE("a counter that was purged while a clone ran keeps only the original's
 
 TEST_CASE("a deleted key may get another type at once", "[crdt][deletes]") {
     World world(1);
-    begin_level_16(world);
     REQUIRE(world.write(
         ann, {Operation::assign("k", text("a")), deletion("k"), Operation::increment("k", 2),
               deletion("k"), Operation::insert("k", text("b")), deletion("k"),
@@ -153,7 +147,6 @@ TEST_CASE("a deleted key may get another type at once", "[crdt][deletes]") {
 
 TEST_CASE("two types under one key are contested until one goes", "[crdt][deletes]") {
     World world(2);
-    begin_level_16(world);
     world.must_write(ann, Operation::increment("k", 1));
     world.must_write(bob, Operation::insert("k", text("red")));
     world.deliver_all();
@@ -167,7 +160,6 @@ TEST_CASE("two types under one key are contested until one goes", "[crdt][delete
 
 TEST_CASE("one operation deletes a large set, and unseen inserts survive", "[crdt][deletes]") {
     World world(2);
-    begin_level_16(world);
     for (std::int64_t first = 0; first < 5000; first += 250) {
         std::vector<Operation> inserts;
         for (std::int64_t each = first; each < first + 250; ++each)
@@ -192,7 +184,6 @@ TEST_CASE("one operation deletes a large set, and unseen inserts survive", "[crd
 
 TEST_CASE("a set expires as a whole, at the deadline of its last insert", "[crdt][deletes]") {
     World world(2);
-    begin_level_16(world);
     world.must_write(ann, expiring(Operation::insert("s", number(1)), 900));
     world.deliver_all();
     world.must_write(bob, expiring(Operation::insert("s", number(2)), 500));

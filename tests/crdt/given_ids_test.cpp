@@ -209,10 +209,8 @@ TEST_CASE("a released id keeps the rest of its hour, and a late hold is void", "
     CHECK(shop.sell(bob, 1, "order-1") == first);
 }
 
-TEST_CASE("a snapshot brings the ids and holds from level 16 on", "[crdt][ids]") {
-    const bool is_level_16 = GENERATE(true, false);
+TEST_CASE("a snapshot brings the ids and holds", "[crdt][ids]") {
     Shop shop(2, 8 * 1024);
-    if (is_level_16) shop.store(ann).ids().join_snapshots();
     shop.cut(ann, bob);
     shop.hold(ann, "held", "x");
     shop.sell(ann, 1, "held");
@@ -225,12 +223,11 @@ TEST_CASE("a snapshot brings the ids and holds from level 16 on", "[crdt][ids]")
     shop.restart(bob);
     shop.sell(bob, 1, "new");
     for (const std::string id : {"held", "0", "1499"}) shop.sell(bob, 1, id);
-    CHECK(shop.sold(bob) == count + (is_level_16 ? 2 : 5));
+    CHECK(shop.sold(bob) == count + 2);
 }
 
 TEST_CASE("an id of an unfinished snapshot does not count before its write", "[crdt][ids]") {
     Shop shop(2);
-    shop.store(ann).ids().join_snapshots();
     const Dot first = shop.sell(ann, 1, "order-1");
     GivenIds::Cursor cursor;
     const Bytes ids = shop.store(ann).ids().give(cursor, shop.now(ann).wall);

@@ -54,9 +54,7 @@ TEST_CASE("responses grow on a fast link however far, and stay small on a slow o
 
 TEST_CASE("the first response has the size that was asked for", "[crdt][pulls]") {
     const std::uint64_t log_bytes = GENERATE(limits::log_bytes, limits::log_bytes_min);
-    const bool is_level_16 = GENERATE(true, false);
     World world(2, log_bytes);
-    if (is_level_16) world.store(bob).use_level_16();
     for (int i = 0; i < 100; ++i)
         world.must_write(ann,
                          Operation::assign(std::to_string(i), value_bytes(std::string(500, 'x'))));
@@ -68,7 +66,7 @@ TEST_CASE("the first response has the size that was asked for", "[crdt][pulls]")
     for (; !world.flying().empty(); world.deliver(0)) {
         if (first < 1000) first = world.flying().front().body.size();
     }
-    CHECK((first <= FrameBudget::bytes_min + 200) == is_level_16);
+    CHECK(first <= FrameBudget::bytes_min + 200);
     CHECK(world.settle());
 }
 

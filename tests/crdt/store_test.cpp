@@ -240,8 +240,7 @@ TEST_CASE("keys are non-empty segments without control characters", "[crdt][limi
     for (const char* key : {"a", "a/b", "a b/ü"}) CHECK(is_key(key));
 }
 
-TEST_CASE("a set of more elements than one operation ends is not deleted at once",
-          "[crdt][limits]") {
+TEST_CASE("a set of more elements than one operation names is deleted at once", "[crdt][limits]") {
     World world(1);
     for (std::size_t i = 0; i < limits::dots_per_operation; i += limits::operations_per_batch) {
         std::vector<Operation> adds;
@@ -251,8 +250,6 @@ TEST_CASE("a set of more elements than one operation ends is not deleted at once
         REQUIRE(world.write(ann, adds));
     }
     world.must_write(ann, Operation::insert("s", number(-1)));
-    CHECK(refusal(world, {Operation::clear("s")}) == "too_many_elements");
-    world.must_write(ann, Operation::erase("s", number(-1)));
     world.must_write(ann, Operation::clear("s"));
     CHECK(world.store(ann).values().read("s").empty());
 }

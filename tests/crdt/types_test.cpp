@@ -170,16 +170,6 @@ TEST_CASE("an increment past 64 bits is refused", "[crdt][types]") {
     CHECK(refused.error().name == "counter_overflow");
 }
 
-TEST_CASE("deleting a counter is refused before level 16", "[crdt][types]") {
-    World world(1);
-    world.must_write(ann, Operation::increment("hits", 1));
-    const auto refused = world.write(ann, {Operation::clear("hits")});
-    REQUIRE_FALSE(refused);
-    CHECK(refused.error().name == "counter_not_deletable");
-    CHECK(refused.error().message.find("'hits'") != std::string::npos);
-    CHECK(world.store(ann).values().sum_of("hits") == 1);
-}
-
 TEST_CASE("an add that a remove did not see wins", "[crdt][types]") {
     World world(2);
     world.must_write(ann, Operation::insert("tags", text("red")));

@@ -20,6 +20,5 @@ EditAsked starling::fuzz::seed_of<EditAsked>() {
 }
 
 STARLING_FUZZ_MESSAGES(Prepare, Promise, Accept, Accepted, Conflict, Read, ReadOk, DecisionOpened,
-                       LeaseFreed, Purge, NamesAsked, NamesTold, EditAsked, EditEnded,
-                       ElectorateNews, Seats, Compare, Compared, Decision, Lease, KeptResult,
-                       LeaseWanted, LeaseQueue)
+                       Purge, NamesAsked, NamesTold, EditAsked, EditEnded, ElectorateNews, Seats,
+                       Compare, Compared, Decision, Lease, KeptResult, LeaseWanted, LeaseQueue)

@@ -42,7 +42,7 @@ struct RouteWorld::Node final : AddressBook, RouterHost {
 
     [[nodiscard]] std::size_t belonging_count() const override { return world.keys_.size(); }
 
-    [[nodiscard]] std::uint8_t level() const override { return world.level_; }
+    [[nodiscard]] std::uint8_t level() const override { return protocol; }
 
     [[nodiscard]] Duration farthest() const override {
         return std::max(2 * world.latency, paths.farthest);
@@ -63,7 +63,7 @@ struct RouteWorld::Node final : AddressBook, RouterHost {
     BootTime wake_at{};
 };
 
-RouteWorld::RouteWorld(std::size_t count, std::uint8_t level) : level_(level), nodes_(count) {
+RouteWorld::RouteWorld(std::size_t count) : nodes_(count) {
     now_.boot_time += 1h;
     for (std::size_t i = 0; i < count; ++i) {
         SigningKey::Seed seed{};
@@ -268,7 +268,7 @@ void RouteWorld::send(std::size_t from, std::size_t to, Kind kind, const Bytes& 
 Bytes RouteWorld::frame_of(std::size_t from, std::size_t to, Kind kind, ByteView body) const {
     const auto found = connections_.find({from, to});
     const LinkId link = found == connections_.end() ? LinkId{} : found->second.link;
-    const auto header = header_bytes({level_, kind, link, sent_ms_of(now())});
+    const auto header = header_bytes({protocol, kind, link, sent_ms_of(now())});
     Bytes frame(header.begin(), header.end());
     append(frame, body);
     return frame;

@@ -38,7 +38,7 @@ public:
     struct Node;
 
     // All pairs are connected at first.
-    explicit RouteWorld(std::size_t count, std::uint8_t level = level_16);
+    explicit RouteWorld(std::size_t count);
     ~RouteWorld();
 
     void run(Duration time);
@@ -121,7 +121,6 @@ private:
     void put(Pair pair, Connection& connection, Bytes frame);
 
     Moment now_;
-    std::uint8_t level_;
     Verifier verifier_;
     std::vector<SigningKey> keys_;
     std::vector<Boot> boots_;

@@ -64,7 +64,6 @@ std::vector<Sample> samples() {
         {Kind::promise, encoded(Promise{"r/x", ballot, journal, {}, {}})},
         {Kind::read_ok, encoded(ReadOk{"r/x", {1}, 1, journal, {}, {}})},
         {Kind::decision_opened, encoded(DecisionOpened{"lunch", 2s})},
-        {Kind::lease_freed, encoded(LeaseFreed{"door"})},
         {Kind::purge, encoded(Purge{{1}, {{"r/x", 576}, {"r/y", 640}}})},
         {Kind::names_asked, encoded(NamesAsked{"r/", "r/a", 16, {1}, 1, 2})},
         {Kind::names_told, encoded(NamesTold{{1}, 3, journal, {{"r/a"}, {"r/x", ballot}}, "r/x"})},
@@ -109,7 +108,6 @@ public:
         as<NamesAsked>(sample, [&](auto& message) { core.on_names_asked(bob, message, now, out); });
         as<NamesTold>(sample, [&](auto& message) { core.on_names_told(bob, message, now, out); });
         as<Purge>(sample, [&](auto& message) { core.on_purge(bob, message, now, out); });
-        as<LeaseFreed>(sample, [&](auto& message) { core.on_lease_freed(bob, message, now, out); });
         as<ElectorateNews>(sample,
                            [&](auto& message) { core.on_electorate(bob, message, now, out); });
         as<Compare>(sample, [&](auto& message) { core.on_compare(bob, message, now, out); });

@@ -213,12 +213,26 @@ Layouts current_layouts() {
     return {static_cast<const AllAsks*>(nullptr), static_cast<const Records*>(nullptr)};
 }
 
+// Clients only read these structs, and no frame or journal holds one, so a node writes all fields.
+bool is_written_whole(const std::string& name) {
+    const Words names = words_of(
+        "Assignment BeginReport Entry EventPage GroupInfo KeyPrefix KeyRule Member OutputChunk "
+        "Overview OverviewSkill PastChange RecordedCall StateChange Status TaskReplay TaskStep "
+        "node::ScanPage");
+    return std::ranges::count(names, name) > 0;
+}
+
 TEST_CASE("calls and records differ from the released ones only by later fields", "[released]") {
     Layouts layouts = current_layouts();
     for (Words released : lines_of("layouts.txt")) {
-        // 0.4.0 has changed this default on purpose. No response has the new value of the enum.
-        std::ranges::replace(released, std::string("if_dead:IfDead=00"), "if_dead:IfDead=03");
-        if (released.front() == "IfDead") released.emplace_back("not_given");
+        if (is_written_whole(released.front())) {
+            for (std::string& word : released) word = word.substr(0, word.find('='));
+        }
+        // Clients of 0.4.0 still send this field, which a node skips. No other may take its place.
+        if (released.back() == "is_single_copy:bool=c2") {
+            released.pop_back();
+            CHECK(layouts.lines[released.front()].size() == released.size() - 1);
+        }
         const bool is_extended = layouts.extends(released);
         CAPTURE(released, layouts.lines[released.front()]);
         CHECK(is_extended);
@@ -245,7 +259,7 @@ TEST_CASE("a client sends the layout of its calls, so that older nodes refuse it
 
 TEST_CASE("a node accepts the layout of the previous release's client", "[released]") {
     const std::set<std::string_view> accepted(call_layouts.begin(), call_layouts.end());
-    CHECK(accepted.contains("1dea576be75cf454"));  // 346b8df2
+    CHECK(accepted.contains("d03fef44361b8323"));  // ac2cbd52
 }
 
 template <class Record>

@@ -20,7 +20,7 @@ Bytes bundle_of(std::size_t frames) {
     Bundle bundle;
     const auto header = node::header_bytes({protocol, Kind::grant, LinkId{7}, 0});
     for (std::size_t i = 0; i < frames; ++i) bundle.add(header, view_of("body"));
-    return copy_of(bundle.take().message.view());
+    return copy_of(view_in(bundle.take().message));
 }
 
 TEST_CASE("a bundle of one frame is that frame", "[io][bundle]") {
@@ -56,11 +56,26 @@ TEST_CASE("bundled frames keep their order among large ones", "[io][bundle]") {
     CHECK(ann.transport->numbers().frames_sent - sent_before == sent.size());
 }
 
+TEST_CASE("a kind from 128 on arrives alone, in a bundle and in fragments", "[io][bundle]") {
+    Station ann(1);
+    Station bob(2);
+    REQUIRE(linked(ann, bob));
+    bob.frames.clear();
+    const Kind kind{GENERATE(std::uint8_t{128}, std::uint8_t{255})};
+    CHECK(level_of(kind) == level_17);
+    const std::vector<std::string> sent{"a", "b", "c", std::string(200'000, 'd'), "end"};
+    for (const std::string& each : sent) ann.send(bob, kind, each);
+    REQUIRE(until({&ann, &bob}, [&] { return bob.frames.size() == sent.size(); }));
+    for (std::size_t i = 0; i < sent.size(); ++i) {
+        CHECK(bob.frames[i].kind() == kind);
+        CHECK(bob.frames[i].text() == sent[i]);
+    }
+}
+
 TEST_CASE("a burst that exceeds the window arrives frame by frame", "[io][bundle]") {
     Station ann(1);
     Station bob(2);
     REQUIRE(linked(ann, bob));
-    ann.transport->set_level(level_16);
     const auto before = ann.transport->numbers().frames_sent;
     bob.frames.clear();
     for (char letter = 'a'; letter < 'i'; ++letter) {

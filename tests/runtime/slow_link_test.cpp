@@ -26,9 +26,9 @@ QueuedFrame frame_of(Kind kind, std::size_t body_bytes, std::uint32_t link = 1) 
 }
 
 // The kinds of the parts that the window lets leave.
-std::vector<Kind> drain(LinkQueue& queue, SendWindow* window, bool may_cut = true) {
+std::vector<Kind> drain(LinkQueue& queue, SendWindow* window) {
     std::vector<Kind> kinds;
-    while (const auto part = queue.next(window, may_cut)) {
+    while (const auto part = queue.next(window)) {
         kinds.push_back(part->frame->kind);
         if (window != nullptr) window->on_sent(part->size, {});
         queue.pop(*part);
@@ -40,8 +40,8 @@ std::vector<Bytes> fragments_of(QueuedFrame frame, std::size_t each) {
     std::vector<Bytes> fragments;
     for (std::size_t offset = 0; offset < frame.size; offset += each) {
         const std::size_t size = std::min(each, frame.size - offset);
-        Message fragment = fragment_of({&frame, offset, size, offset + size == frame.size});
-        fragments.push_back(copy_of(fragment.view()));
+        zmq::message_t fragment = fragment_of({&frame, offset, size, offset + size == frame.size});
+        fragments.push_back(copy_of(view_in(fragment)));
     }
     return fragments;
 }
@@ -87,15 +87,6 @@ TEST_CASE("a full window holds back the rest of a frame, but no heartbeat or vot
     CHECK(window.under_way() == SendWindow::first_bytes);
     for (const Kind kind : {Kind::cfp, Kind::promise, Kind::pong}) queue.push(frame_of(kind, 100));
     CHECK(drain(queue, &window) == std::vector{Kind::pong, Kind::promise});
-}
-
-TEST_CASE("a frame that may not be cut leaves whole, and holds back the next", "[io][lanes]") {
-    LinkQueue queue;
-    SendWindow window;
-    queue.push(frame_of(Kind::batches, 100'000));
-    queue.push(frame_of(Kind::batches, 10));
-    CHECK(drain(queue, &window, false).size() == 1);
-    CHECK(queue.bytes() == 20);
 }
 
 TEST_CASE("ordinary frames and bulk data share a link equally", "[io][lanes]") {
@@ -187,8 +178,8 @@ TEST_CASE("the fragments of several lanes are joined apart", "[io][fragments]") 
     Reassembly reassembly;
     REQUIRE(is_fragment(bulk[0]));
     for (const Bytes& each : {bulk[0], vote[0], bulk[1]}) CHECK_FALSE(reassembly.add({}, each));
-    CHECK(reassembly.add({}, vote[1]) == copy_of(frame_of(Kind::accept, 1500).message.view()));
-    CHECK(reassembly.add({}, bulk[2]) == copy_of(frame_of(Kind::batches, 2500).message.view()));
+    CHECK(reassembly.add({}, vote[1]) == copy_of(view_in(frame_of(Kind::accept, 1500).message)));
+    CHECK(reassembly.add({}, bulk[2]) == copy_of(view_in(frame_of(Kind::batches, 2500).message)));
     CHECK(reassembly.empty());
 }
 
@@ -202,7 +193,7 @@ TEST_CASE("the fragments of an old link never become part of a new frame", "[io]
         CHECK(reassembly.add({}, fresh[1]).value_or(Bytes{}).size() == 1210);
     }
     SECTION("and its greeting frees them") {
-        reassembly.on_whole({}, frame_of(Kind::hello, 5, 2).message.view());
+        reassembly.on_whole({}, view_in(frame_of(Kind::hello, 5, 2).message));
     }
     CHECK(reassembly.empty());
 }
@@ -227,7 +218,6 @@ TEST_CASE("a vote overtakes the bulk data of a real link", "[io][transport]") {
     Station ann(1);
     Station bob(2);
     REQUIRE(linked(ann, bob));
-    ann.transport->set_level(level_16);
     for (const char each : {'a', 'b', 'a'})
         ann.send(bob, Kind::batches, std::string(200'000, each));
     ann.send(bob, Kind::accept, "vote");
@@ -245,7 +235,7 @@ TEST_CASE("a link counts its bytes as TCP does", "[io][transport]") {
     Station bob(2);
     const Station eve(3);
     bob.admit(eve);
-    Context context;
+    zmq::context_t context;
     Poller poller;
     const auto to = lookup(*parse_address(bob.address()), Names::numeric_only);
     const auto push = PushSocket::open(context, poller, eve.keys, bob.keys.key, *to);

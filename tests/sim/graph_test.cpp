@@ -169,7 +169,6 @@ TEST_CASE("connections share a narrow link, and a heartbeat passes their data", 
     NetworkWorld world(1, 3);
     world.connect(1, 0);
     world.connect(2, 0);
-    for (const std::uint32_t host : {1U, 2U}) world.network.set_level(host, level_16);
     Fault narrow = between(FaultKind::narrow, {0}, {1, 2});
     narrow.amount = 10'000;
     world.network.narrow(narrow);

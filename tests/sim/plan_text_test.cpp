@@ -142,7 +142,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
 
 TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
     const std::string text =
-        "[run]      seed=42 nodes=7 duration=60s healed_at=40s buggify=0 upgrade_from=15\n"
+        "[run]      seed=42 nodes=7 duration=60s healed_at=40s buggify=0 upgrade_from=16\n"
         "[network]  latency=60us spread=120us jitter=20us unacked=10s retransmit=200ms linger=10ms "
         "pipe=2MiB bandwidth=0B/s loss=0% relayed=0\n"
         "[disk]     journal=1 sync_min=300us sync_mean=300us read=100us work=0s pieces=1 log=2048 "

@@ -1,6 +1,5 @@
 #include "node/services/builds/build_service.hpp"
 
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/builds/held_calls.hpp"
 #include "node/services/gates/gatekeeper.hpp"
@@ -43,7 +42,6 @@ void add_accepted_builds(SkillBuilds& builds, const auction::Acceptances& record
 BuildService::BuildService(const Cores& cores)
     : auctions_(cores.auctions),
       calls_(cores.calls),
-      level_(cores.level),
       gossip_(cores.gossip),
       records_(cores, acceptance_prefix, is_record<auction::Acceptances>,
                [this](const StrictRecord& replica, bool, const Turn&) {
@@ -62,9 +60,8 @@ void BuildService::refuse(CallId call, const Error& error, const Turn& turn) {
 }
 
 void BuildService::on(CallId call, const TasksAcceptAsk& ask, const Turn& turn) {
-    auto fault = fault_in_acceptance(ask.acceptance);
-    if (!fault) fault = level_.refusal(level_16, gossip_);
-    if (fault) return turn.out.answer(call, Failed{std::move(*fault)});
+    if (auto fault = fault_in_acceptance(ask.acceptance))
+        return turn.out.answer(call, Failed{std::move(*fault)});
     open_.insert(call);
     const auto accepting = std::make_shared<Accepting>(Accepting{call, ask.acceptance});
     if (ask.acceptance.task.empty()) return find_spent(accepting, turn);
@@ -174,7 +171,6 @@ void BuildService::store(const AcceptingPtr& accepting, const BuildSurvey& surve
 }
 
 void BuildService::on(CallId call, const StrandedTasksAsk& ask, const Turn& turn) {
-    if (level_.current() < level_16) return turn.out.answer(call, Ok{StrandedTasks{}});
     if (ask.skill.empty() && !ask.worker.build.empty()) {
         return turn.out.answer(call, task_failure(ErrorCode::invalid, "invalid",
                                                   "a build needs a skill", "give both"));

@@ -63,7 +63,6 @@ private:
 
     auction::Auctions& auctions_;
     ServiceCalls& calls_;
-    const MeshLevel& level_;
     const gossip::Gossip& gossip_;
     std::vector<auction::Acceptances> arrived_;  // the auctions get these at the next tick
     StrictRecords records_;

@@ -3,7 +3,6 @@
 #include "auction/auctions.hpp"
 #include "auction/bidding/bid_values.hpp"
 #include "base/limits.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 
@@ -63,10 +62,7 @@ bool AgentsTold::decode(Reader& in, AgentsTold& told) {
 }
 
 AgentService::AgentService(const Cores& cores)
-    : gossip_(cores.gossip),
-      roster_(cores.auctions.workers().roster()),
-      rules_(cores.rules),
-      level_(cores.level) {
+    : gossip_(cores.gossip), roster_(cores.auctions.workers().roster()), rules_(cores.rules) {
     cores.decisions.activity().list_presence_with([this](auto& all) { list_presence(all); });
 }
 
@@ -119,7 +115,7 @@ void AgentService::add_workers(AttachedAgent& agent, CallId call, const Attached
              auction::from_millionths(worker->record.reliability(now)),
              std::string(name_of(worker->record.breaker(now))), contract(Governed::tasks, skill),
              contract(Governed::results, skill)});
-        if (!profile.owns_tasks || level_.current() < level_16) continue;
+        if (!profile.owns_tasks) continue;
         WorkerInfo& info = agent.workers.back();
         info.build = profile.code.build;
         info.revision = profile.code.revision;

@@ -117,7 +117,6 @@ private:
     const gossip::Gossip& gossip_;
     const auction::Roster& roster_;
     const StandingRules& rules_;
-    const MeshLevel& level_;
     std::map<CallId, Attached> attached_;
     std::map<std::uint64_t, Survey> surveys_;
     std::uint64_t last_survey_ = 0;

@@ -54,7 +54,7 @@ struct Checkup {
     std::optional<Vitals> vitals{};
     // The first bytes of the ids of members that the respondent does not hear.
     std::vector<std::uint64_t> unheard{};
-    // It is empty with a map, and below level 16, which has no detours.
+    // It is empty with a map.
     std::vector<ReportedDetour> detours{};
 
     static constexpr std::size_t unheard_max = 16;

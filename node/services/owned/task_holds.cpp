@@ -1,7 +1,6 @@
 #include "node/services/owned/task_holds.hpp"
 
 #include "base/hash.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/services/limits/limit_errors.hpp"
 #include "node/services/tasks/task_values.hpp"
 
@@ -85,7 +84,6 @@ Value written_hold(const Value& current, TaskHoldRecord record, HoldWrite how) {
 TaskHolds::TaskHolds(const Cores& cores, Owners& owners, std::vector<std::uint64_t>& news)
     : owners_(owners),
       calls_(cores.calls),
-      level_(cores.level),
       queue_(cores.calls, news),
       records_(cores, task_hold_prefix, is_record<TaskHoldRecord>,
                [this](const StrictRecord& stored, bool /*is_live*/, const Turn& turn) {
@@ -235,7 +233,7 @@ void TaskHolds::on_granted(const HoldRequest& request, const OwnedThen& then) {
         };
         const auto known = replica(hold_name(record), at);
         if (!known || !known->place) {
-            if (level_.current() >= level_16) edit(record, note, {}, at);
+            edit(record, note, {}, at);
             return then(outcome, at);
         }
         const auto on_noted = [then, outcome](const auto& own, const Turn& last) {

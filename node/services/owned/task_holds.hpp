@@ -99,7 +99,6 @@ private:
 
     Owners& owners_;
     ServiceCalls& calls_;
-    const MeshLevel& level_;
     HoldQueue queue_;
     StrictRecords records_;
     StepTimers deliveries_;

@@ -4,7 +4,6 @@
 #include "base/hash.hpp"
 #include "base/protocol.hpp"
 #include "node/calls/work.hpp"
-#include "node/kit/mesh_level.hpp"
 
 #include <algorithm>
 
@@ -32,7 +31,7 @@ bool has_task(const std::vector<LockRequest>& queue, const TaskId& task) {
 }  // namespace
 
 TaskOrders::TaskOrders(const Cores& cores, Owners& owners, std::vector<std::uint64_t>& news)
-    : calls_(cores.calls), level_(cores.level), locks_(cores, owners, news, auction::Owned::order) {
+    : calls_(cores.calls), locks_(cores, owners, news, auction::Owned::order) {
     OrderHook& hook = cores.hooks.orders;
     hook.refusal = std::bind_front(&TaskOrders::refusal, this);
     hook.join = std::bind_front(&TaskOrders::join, this);
@@ -45,9 +44,8 @@ TaskOrders::TaskOrders(const Cores& cores, Owners& owners, std::vector<std::uint
 void TaskOrders::join(const std::string& key, const OrderHook::Place& place,
                       const OrderHook::Joined& joined, const Turn& turn) {
     LockRequest request = request_of_order({place.task, place.life});
-    const bool has_times = level_.current() >= level_16;
-    if (has_times) request.offered_ms = place.offered_ms;
-    locks_.join_once(lock_of_order(key), request, has_times && place.is_requeued, joined, turn);
+    request.offered_ms = place.offered_ms;
+    locks_.join_once(lock_of_order(key), request, place.is_requeued, joined, turn);
 }
 
 // The node of a running task has the replica that gave the task its turn, or a later one.

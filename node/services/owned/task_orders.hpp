@@ -46,7 +46,6 @@ private:
               const OrderHook::Joined& joined, const Turn& turn);
 
     ServiceCalls& calls_;
-    const MeshLevel& level_;
     TaskLocks locks_;
 };
 

@@ -332,16 +332,15 @@ void ActService::identify_and_write(Ending ending, const Turn& turn) {
     if (end.changes.is_null()) return write_end(ending);
     if (hash) ending.write_id = derived_id(*hash);
     ReceiptBook& receipts = step_ids_.receipts();
-    ReceiptVerdict recalled =
-        receipts.recall(ending.caller, *ending.step,
-                        {.id = ending.write_id,
-                         .is_chosen = is_chosen,
-                         .arguments = arguments,
-                         .keys = {touched(Touched::key, key)},
-                         .shape = ActEndAsk::call.number,
-                         .label = "act on '" + cut_label(key) + "'",
-                         .changes = receipts.compares_writes() ? changes.finish64() : 0},
-                        turn);
+    ReceiptVerdict recalled = receipts.recall(ending.caller, *ending.step,
+                                              {.id = ending.write_id,
+                                               .is_chosen = is_chosen,
+                                               .arguments = arguments,
+                                               .keys = {touched(Touched::key, key)},
+                                               .shape = ActEndAsk::call.number,
+                                               .label = "act on '" + cut_label(key) + "'",
+                                               .changes = changes.finish64()},
+                                              turn);
     if (recalled.is_held) {
         return receipts.on_release(
             ending.caller, [this, ending](const std::optional<Error>& error, const Turn& at) {

@@ -5,7 +5,6 @@
 #include "base/limits.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/key_records.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/state/state_values.hpp"
@@ -133,7 +132,6 @@ bool is_copy_of(const PastChange& change, std::string_view version) {
 
 HistoryService::HistoryService(const Cores& cores)
     : store_(cores.store),
-      level_(cores.level),
       has_large_log_(cores.setup.history_bytes > limits::log_bytes),
       index_(cores.records.read(Table::history, whole_mark) ? Index::whole : Index::missing) {}
 
@@ -148,7 +146,6 @@ void HistoryService::on_call_ended(CallId call) {
 }
 
 void HistoryService::on_tick(const Turn& turn) {
-    if (level_.current() >= level_16) store_.use_level_16();
     if (index_ == Index::abandoned) return;
     if (!has_large_log_) {
         if (index_ == Index::whole) turn.out.erase(Table::history, whole_mark);  // I3

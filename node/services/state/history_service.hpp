@@ -111,7 +111,6 @@ private:
     void take_gap(std::uint64_t number, std::span<const FetchedRecord> batches);
 
     crdt::Store& store_;
-    const MeshLevel& level_;
     bool has_large_log_;
     Index index_;
     crdt::BatchFilters filters_;

@@ -3,7 +3,6 @@
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/far_members.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/services/state/state_operations.hpp"
 #include "quorum/quorum.hpp"
 
@@ -45,7 +44,6 @@ Failed turn_not_given(const std::string& key) {
 KeyTurns::KeyTurns(const Cores& cores)
     : gossip_(cores.gossip),
       registers_(cores.quorum.registers()),
-      level_(cores.level),
       calls_(cores.calls),
       positions_(cores.store),
       routes_(cores.gossip),
@@ -72,7 +70,7 @@ NodeId KeyTurns::home_of(const std::string& key) const {
 }
 
 bool KeyTurns::holds(CallId call, const WriteAsk& ask, const Turn& turn) {
-    if (STARLING_MUTANT(538, ask.options.local, true) || level_.current() < level_16) return false;
+    if (STARLING_MUTANT(538, ask.options.local, true)) return false;
     std::vector<std::string> keys = keys_tested_by(ask);
     const auto is_free_here = [&](const std::string& key) {
         return !lines_.contains(key) && !home_.is_wanted(key) && home_of(key) == gossip_.id();

@@ -93,7 +93,6 @@ private:
 
     const gossip::Gossip& gossip_;
     const quorum::Registers& registers_;
-    const MeshLevel& level_;
     ServiceCalls& calls_;
     KeyPositions positions_;
     TurnRoutes routes_;

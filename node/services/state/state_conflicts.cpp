@@ -1,6 +1,5 @@
 // State service: the list of conflicts, with the values that were overwritten.
 #include "base/blob_ref.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/state/lost_values.hpp"
 #include "node/services/state/state_service.hpp"
@@ -15,12 +14,6 @@ namespace {
 constexpr std::size_t contests_per_page = 32;
 
 }  // namespace
-
-Result<void> StateService::keep_losers(std::span<const crdt::Operation> operations,
-                                       bool is_conditional, const Turn& turn) {
-    if (mesh_level_.current() < level_16) return {};
-    return overwritten_.keep(operations, is_conditional, rules_.policy(), turn);
-}
 
 std::optional<Contest> StateService::contest_at(const std::string& key, const Turn& turn) {
     const Policy& rules = policy(turn);

@@ -39,8 +39,7 @@ Value without_named_values(const Value& value, const Value& patch) {
 // The bytes that a patch or an update makes of `view`, which is null for an absent key.
 Bytes changed_value(const WriteStep& step, const crdt::View* view, const Value& here,
                     const Value& next, const StepSetting& setting) {
-    const bool is_nested = setting.depth == crdt::Depth::nested;
-    const bool is_tested = is_nested && (step.if_version || step.condition);
+    const bool is_tested = step.if_version || step.condition;
     const bool is_patch = step.action == WriteAction::patch;
     if (is_tested && view == nullptr && !is_patch && !step.derived && !BlobRef::from_value(next)) {
         // Two creations of one key conflict as wholes.
@@ -51,11 +50,11 @@ Bytes changed_value(const WriteStep& step, const crdt::View* view, const Value& 
         // The new value descends from the delete, so a concurrent patch brings back no old field.
         const ByteView emptied = crdt::emptied_in(setting.tombstone);
         if (has_trailer(emptied)) before.emplace().value = copy_of(emptied);
-    } else if (view != nullptr && is_nested && is_patch) {
+    } else if (view != nullptr && is_patch) {
         if (const Value cleared = without_named_values(here, step.value); cleared != here)
             before.emplace(*view).value = crdt::Ancestry::in(view->value).behind(cleared);
     }
-    return changed_fields(before ? &*before : view, next, setting.dot, setting.depth, is_tested);
+    return changed_fields(before ? &*before : view, next, setting.dot, is_tested);
 }
 
 }  // namespace

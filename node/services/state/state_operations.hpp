@@ -41,7 +41,6 @@ void hold_id_of(const std::string& id, std::span<const WriteStep> steps, const W
 struct StepSetting {
     crdt::Dot dot;  // the first dot of the write is this one or later
     WallTime now;
-    crdt::Depth depth{};
     ByteView tombstone{};  // of the step's key, if it was deleted lately
 };
 

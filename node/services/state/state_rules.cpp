@@ -1,7 +1,6 @@
 // State service: the rules of the mesh, as writes meet them.
 #include "base/field_error.hpp"
 #include "base/mutant.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/state/policy_writes.hpp"
@@ -125,11 +124,6 @@ std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& t
         }
         if (auto fault = option_without_effect(step, ask, rules)) return fault;
         if (auto fault = fault_in_ttl(step)) return fault;
-        if (accumulates(step) && mesh_level_.current() < level_16 &&
-            is_persistent(rules.storage_of(step.key)) &&
-            deadline_of(step, rules, turn.now.mesh_time()) != 0) {
-            return mesh_level_.refusal(level_16, gossip_);
-        }
         if (step.action == WriteAction::publish) {
             if (auto fault = fault_in_event(hooks_, step, agent)) return fault;
             continue;
@@ -183,8 +177,6 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
     if (auto fault = foreign_policy(ask)) return fault;
     const auto next = Policy::parse(step.value);
     if (!next) return next.error();
-    if (next->needs_level_16() && mesh_level_.current() < level_16)
-        return mesh_level_.refusal(level_16, gossip_);
     if (auto fault = added_rule_without_effect(step.value, stored)) return fault;
     for (const auto& [name, place] : next->contracts()) {
         const std::string key = std::string(contract_prefix) + name;

@@ -58,7 +58,6 @@ public:
     explicit StateService(const Cores& cores)
         : store_(cores.store),
           gossip_(cores.gossip),
-          mesh_level_(cores.level),
           registers_(cores.quorum.registers()),
           verifier_(cores.verifier),
           rules_(cores.rules),
@@ -185,8 +184,6 @@ private:
     [[nodiscard]] Result<crdt::Operation> operation_for(const WriteStep& step,
                                                         std::span<const crdt::Operation> earlier,
                                                         const Turn& turn);
-    [[nodiscard]] Result<void> keep_losers(std::span<const crdt::Operation> operations,
-                                           bool is_conditional, const Turn& turn);
     void write_shared(CallId call, const WriteAsk& ask, const Turn& turn);
     // `version`: what the program is told, if not that of the write itself.
     void write(std::optional<CallId> call, std::vector<crdt::Operation> operations,
@@ -211,7 +208,6 @@ private:
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
-    const MeshLevel& mesh_level_;
     const quorum::Registers& registers_;
     const Verifier& verifier_;
     StandingRules& rules_;

@@ -3,7 +3,6 @@
 #include "base/mutant.hpp"
 #include "crdt/twin_events.hpp"
 #include "node/kit/far_members.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/state/policy_writes.hpp"
@@ -37,7 +36,6 @@ bool must_reach_all(std::string_view key) {
 
 void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     const Policy& rules = policy(turn);
-    if (mesh_level_.current() >= level_16) store_.use_level_16();
     if (const auto refused = refusal_of(ask, turn)) return turn.out.answer(call, Failed{*refused});
     if (!ask.is_transaction && volatile_.concerns(ask)) return volatile_.write(call, ask, turn);
     auto rounded = with_rounded_vectors(rules, ask.steps);
@@ -45,7 +43,7 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     if (!rounded->empty())
         return on(call,
                   WriteAsk{std::move(*rounded), ask.options, ask.is_transaction, ask.act_marks,
-                           ask.resolves, ask.adds_type, ask.is_single_copy},
+                           ask.resolves, ask.adds_type},
                   turn);
     if (ask.is_transaction) return transactions_.write(call, ask, turn);
     if (merges_policy(ask)) return merge_into_policy(calls_, call, ask);
@@ -79,16 +77,13 @@ Result<crdt::Operation> StateService::operation_for(const WriteStep& step,
         if (auto fault = hooks_.no_room_for_event(step.key)) return tl::unexpected(*fault);
         return operation_of(step);
     }
-    const bool has_level_16 = mesh_level_.current() >= level_16;
     const WallTime now = turn.now.mesh_time();
     const crdt::Values& values = store_.values(step.key, turn.out);
     Result<crdt::Operation> operation;
     if (reads_its_key(step)) {
         auto views = read(step.key, turn);
         if (auto fault = disk_.insert_values(step, views)) return tl::unexpected(*fault);
-        const bool is_nested = STARLING_MUTANT(545, has_level_16, false);
-        StepSetting setting{store_.next_dot(), now,
-                            is_nested ? crdt::Depth::nested : crdt::Depth::top};
+        StepSetting setting{store_.next_dot(), now};
         const auto rows =
             views.empty() ? values.find({step.key, crdt::Type::lww, {}}) : crdt::PackedSlot();
         if (!rows.empty() && crdt::winner_of(rows).is_tombstone)
@@ -99,7 +94,7 @@ Result<crdt::Operation> StateService::operation_for(const WriteStep& step,
         operation = operation_of(step);
     }
     const bool leaves_tombstone =
-        step.action == WriteAction::erase && has_level_16 && !step.key.starts_with(reserved_prefix);
+        step.action == WriteAction::erase && !step.key.starts_with(reserved_prefix);
     if (STARLING_MUTANT(540, leaves_tombstone, false)) {
         const bool is_plain = values.types_of(step.key).contains(crdt::Type::lww);
         const auto views = is_plain ? read(step.key, turn) : std::vector<crdt::View>();
@@ -169,7 +164,7 @@ void StateService::write_shared(CallId call, const WriteAsk& ask, const Turn& tu
     if (!unstamped && !std::ranges::all_of(ask.steps, publishes)) {
         options.id = stamped_id(options.id, ask.steps);
     }
-    if (!ask.is_single_copy && std::ranges::any_of(ask.steps, publishes)) {
+    if (options.copies != 1 && std::ranges::any_of(ask.steps, publishes)) {
         options.copies = std::max(options.copies, copies_of_events());
     }
     if (store_.first_write(options.id, plain)) {  // the store returns its version, or id_differs
@@ -185,7 +180,7 @@ void StateService::write_shared(CallId call, const WriteAsk& ask, const Turn& tu
     if (!ask.resolves) {
         const bool is_conditional = std::ranges::any_of(
             ask.steps, [](const WriteStep& step) { return step.if_version || step.condition; });
-        const auto kept = keep_losers(*operations, is_conditional, turn);
+        const auto kept = overwritten_.keep(*operations, is_conditional, rules_.policy(), turn);
         if (!kept) return turn.out.answer(call, Failed{kept.error()});
     }
     const crdt::Dot first = store_.next_dot();
@@ -283,7 +278,8 @@ void StateService::write_agreed(AgreedCopy copy, const Turn& turn) {
         each.expires_ms =
             deadline_of(WriteStep::set(each.key, {}), rules_.policy(), turn.now.mesh_time());
     }
-    static_cast<void>(keep_losers(*operations, false, turn));  // the write below reports an error
+    // The write below reports an error.
+    static_cast<void>(overwritten_.keep(*operations, false, rules_.policy(), turn));
     const auto record =
         copy.record.empty() ? std::nullopt : quorum::Record::without_value(copy.record);
     operations->push_back(crdt::Operation::agree(copy.key, copy.version, std::move(copy.record)));

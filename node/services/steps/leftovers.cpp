@@ -9,7 +9,6 @@
 // own choice. That counts only if no run continues the block, because such a run may pay and die
 // without a record. So the choice names its run, and a fresh start must be the very next one.
 #include "auction/steps/fresh_starts.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/services/steps/step_service.hpp"
 
 #include <algorithm>
@@ -123,7 +122,7 @@ void StepService::end_discarded(RunSteps& run, const Turn& turn) {
 
 // A client that sends no choices may have begun a step that the node knows nothing of.
 bool StepService::note_unpaid_holds(RunSteps& run, const Turn& turn) {
-    if (level_.current() < level_16 || run.history.next_choice() == 0) return false;
+    if (run.history.next_choice() == 0) return false;
     bool has_any = false;
     for (const auto& [name, step] : run.steps) {
         if (!is_granted_hold(step) || !is_unpaid(run, name)) continue;

@@ -2,7 +2,6 @@
 
 #include "auction/task/subtasks.hpp"
 #include "base/characters.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/limits/limit_errors.hpp"
@@ -97,7 +96,6 @@ OwnedWaits::OwnedWaits(const Cores& cores)
       custodian_(cores.auctions.custodian()),
       calls_(cores.calls),
       blobs_(cores.blobs),
-      level_(cores.level),
       gossip_(cores.gossip),
       owners_(cores, [this](const Possession& owned, OwnerState owner,
                             const Turn& turn) { return visit(owned, owner, turn); }),
@@ -139,8 +137,7 @@ std::optional<Error> OwnedWaits::fault_in(const RunSteps& run, const TaskWait& r
         const Duration timeout = request.duration.value_or(Duration{0});
         if (timeout < Duration{0} || timeout > limits::task_wait_max)
             return step_malformed("a wait lasts at most 366 days");
-        auto fault = fault_in_reservation(reservation_request(*request.reservation, {}));
-        return fault || timeout == Duration{0} ? fault : level_.refusal(level_16, gossip_);
+        return fault_in_reservation(reservation_request(*request.reservation, {}));
     }
     if (request.motion) {
         if (!request.motion->id.empty())
@@ -160,7 +157,7 @@ std::optional<Error> OwnedWaits::fault_in(const RunSteps& run, const TaskWait& r
 
 void OwnedWaits::enqueue(auction::Wait& wait, const TaskWait& request, Moment now) const {
     if (!request.reservation) return;
-    const bool queues = request.duration != Duration{0} && level_.current() >= level_16;
+    const bool queues = request.duration != Duration{0};
     wait.since_ms = queues ? wall_ms(now.mesh_time()) : 0;
     wait.until_ms = 0;
     if (!queues || !request.duration) return;

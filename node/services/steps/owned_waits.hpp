@@ -89,7 +89,6 @@ private:
     const auction::Custodian& custodian_;
     ServiceCalls& calls_;
     Blobs& blobs_;
-    const MeshLevel& level_;
     const gossip::Gossip& gossip_;
     std::vector<std::uint64_t> news_;
     Owners owners_;

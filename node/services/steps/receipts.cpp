@@ -15,13 +15,6 @@ constexpr std::size_t step_name_shown = 32;
 constexpr std::size_t mesh_digits = 16;      // at the end of a step key
 constexpr std::size_t guards_followed = 32;  // the newest of one key
 
-// Takes the next NAME=HASH, and returns it with the length of NAME=.
-std::pair<std::string_view, std::size_t> take_code_part(std::string_view& code) {
-    const std::string_view part = code.substr(0, code.find(','));
-    code.remove_prefix(std::min(code.size(), part.size() + 1));
-    return {part, part.find('=') + 1};
-}
-
 bool share_a_key(const Receipt& one, const Receipt& other) {
     return std::ranges::any_of(
         one.keys, [&](std::uint64_t key) { return std::ranges::binary_search(other.keys, key); });
@@ -89,21 +82,11 @@ Error error_for_omission(const std::string& key, const std::string& label) {
     return error_for_write(key, "has returned without the", label);
 }
 
-Error error_for_doubt(const std::string& key, const Receipt& call, const Receipt& earlier) {
-    const bool is_changed = is_other_code(earlier.code, call.code);
-    if (earlier.is_gap()) {
-        return {is_changed ? ErrorCode::conflict : ErrorCode::invalid,
-                is_changed ? "call_changed" : "steps_full",
-                step_in_words(key) + " made more calls than a task has receipts for, and its " +
-                    "next try could repeat them",
-                is_changed ? "roll back, or deploy changed={STEP: \"repeat\"}"
-                           : "to accept that, run starling dead requeue ID",
-                Changed::no};
-    }
-    return {ErrorCode::conflict, "call_changed",
-            "other code made the " + earlier.label + " in " + step_in_words(key) +
-                ", and the new call may repeat it",
-            R"(roll back, or deploy changed={STEP: "reuse"} or "repeat")", Changed::no};
+Error error_for_gap(const std::string& key) {
+    return {ErrorCode::invalid, "steps_full",
+            step_in_words(key) + " made more calls than a task has receipts for, and its " +
+                "next try could repeat them",
+            "to accept that, run starling dead requeue ID", Changed::no};
 }
 
 std::string Doubt::step_name() const {
@@ -112,17 +95,6 @@ std::string Doubt::step_name() const {
     if (scope != std::string::npos && name[scope] == '@' && name.size() == scope + 1 + mesh_digits)
         name.resize(scope);
     return name.substr(0, name.rfind("/restart-"));
-}
-
-bool is_other_code(std::string_view one, std::string_view other) {
-    while (!one.empty()) {
-        const auto [part, name_size] = take_code_part(one);
-        for (std::string_view rest = other; !rest.empty();) {
-            const auto [match, size] = take_code_part(rest);
-            if (match.substr(0, size) == part.substr(0, name_size) && match != part) return true;
-        }
-    }
-    return false;
 }
 
 // ---------------------------------------------------------------------------------------- keeping
@@ -158,7 +130,6 @@ void Receipts::put(Receipt receipt) {
         kept_.erase(std::exchange(known, kept_.end()));
     }
     if (receipt.state == ReceiptState::refused) return;
-    codes_.insert(receipt.code);
     if (receipt.after != 0 && receipt.after != receipt.arguments) {
         const std::uint64_t origin = origin_of(receipt.arguments);
         origins_.try_emplace(receipt.arguments, origin);
@@ -352,7 +323,7 @@ Receipts::Found Receipts::as_new(Execution& execution, const Receipt& call) {
 bool Receipts::lacks_receipts(const Receipt& call) {
     const Receipt* gap = at({});
     return gap != nullptr && reuses_ != false && gap->execution != call.execution &&
-           (gap->is_old(call.made_ms) || is_other_code(gap->code, call.code));
+           gap->is_old(call.made_ms);
 }
 
 Receipts::Found Receipts::match(const Receipt& call, std::uint64_t mesh_ms, bool is_probe) {
@@ -423,50 +394,6 @@ const Receipt* Receipts::omitted_by(std::uint64_t execution) const {
         }
     }
     return nullptr;
-}
-
-// --------------------------------------------------------------------------------- below level 16
-
-const Receipts::Kept* Receipts::same_call(const Execution& execution, const Receipt& call) const {
-    if (const Kept* same = same_origin(execution, call)) return same;
-    const auto found = kept_.find(call.id);
-    if (found == kept_.end()) return nullptr;
-    const auto is_claim = [&](const auto& each) { return each.second.id == call.id; };
-    const bool is_free = call.chosen != 0 || execution.unclaimed.contains(found->second.place) ||
-                         std::ranges::none_of(execution.found, is_claim);
-    return is_free ? &found->second : nullptr;
-}
-
-Receipts::Found Receipts::under_other_code(const Execution& execution, const Receipt& call) const {
-    const auto differs = [&](const std::string& code) { return is_other_code(code, call.code); };
-    if (call.is_gap() || std::ranges::none_of(codes_, differs)) return {};
-    Found found;
-    for (const std::uint64_t place : execution.unclaimed) {
-        const Receipt& receipt = by_place_.at(place)->receipt;
-        const std::string& id = receipt.id;
-        if (!share_a_key(call, receipt) || !differs(receipt.code)) continue;
-        if (call.chosen != 0 && receipt.chosen != 0) {
-            if (call.chosen == receipt.chosen) return {Found::earlier, id};
-            continue;
-        }
-        if (reuses_ == false) continue;
-        if (reuses_ && receipt.shape == call.shape) return {Found::declared, id};
-        if (found.kind == Found::nothing) found = {reuses_ ? Found::declared : Found::doubt, id};
-    }
-    return found;
-}
-
-Receipts::Found Receipts::find(const Receipt& call) {
-    Execution& execution = execution_of(call);
-    if (auto before = found_before(execution, call)) return std::move(*before);
-    const Kept* same = call.is_gap() ? nullptr : same_call(execution, call);
-    if (same != nullptr && same->receipt.execution == call.execution)
-        return {Found::own, same->receipt.id};
-    Found found = same != nullptr ? Found{Found::earlier, same->receipt.id}
-                                  : under_other_code(execution, call);
-    if (found.kind == Found::doubt) return found;
-    if (found.kind != Found::nothing) return claim(execution, call, std::move(found));
-    return lacks_receipts(call) ? Found{Found::doubt} : as_new(execution, call);
 }
 
 }  // namespace starling::node

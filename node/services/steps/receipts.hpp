@@ -10,9 +10,6 @@
 // is counted, or if it has guards and is not cancelled. A write that claims nothing is *different*
 // while one of its keys has an owed receipt.
 //
-// Below level 16 only counted writes have receipts, and a write is in doubt instead of different if
-// other code has left an unclaimed receipt on one of its keys.
-//
 // Invariants:
 //   I1  Neither a write with a chosen id nor a plain overwrite of uncounted keys is different.
 //   I2  A resent call finds the receipt that it found before.
@@ -51,11 +48,7 @@ struct Doubt {
 // `key` is that of the step, and `label` that of an earlier try's receipt.
 [[nodiscard]] Error error_for_difference(const std::string& key, const std::string& label);
 [[nodiscard]] Error error_for_omission(const std::string& key, const std::string& label);
-[[nodiscard]] Error error_for_doubt(const std::string& key, const Receipt& call,
-                                    const Receipt& earlier);
-
-// Whether two values of StepContext::code give one name different hashes.
-[[nodiscard]] bool is_other_code(std::string_view one, std::string_view other);
+[[nodiscard]] Error error_for_gap(const std::string& key);
 
 class Receipts {
 public:
@@ -82,9 +75,6 @@ public:
 
     // `call` is the receipt that the call would get. A probe is never different.
     [[nodiscard]] Found match(const Receipt& call, std::uint64_t mesh_ms, bool is_probe = false);
-
-    // The same below level 16.
-    [[nodiscard]] Found find(const Receipt& call);
 
     // Whether the execution has already made another write under this call's chosen id. `known` is
     // the receipt that the call has found.
@@ -159,14 +149,11 @@ private:
 
     [[nodiscard]] std::uint64_t origin_of(std::uint64_t arguments) const;
     [[nodiscard]] const Kept* same_origin(const Execution& execution, const Receipt& call) const;
-    [[nodiscard]] const Kept* same_call(const Execution& execution, const Receipt& call) const;
-    [[nodiscard]] Found under_other_code(const Execution& execution, const Receipt& call) const;
 
     std::map<std::string, Kept> kept_;
     std::map<std::uint64_t, const Kept*> by_place_;  // all but the gap
     Index written_;                                  // the same, under written_tags()
     std::uint64_t places_ = 0;
-    std::set<std::string> codes_;
     std::map<std::uint64_t, std::uint64_t> origins_;  // arguments, and the first that led to them
     std::map<std::uint64_t, Execution> executions_;
     std::optional<bool> reuses_;

@@ -1,7 +1,6 @@
 #include "node/services/steps/run_spending.hpp"
 
 #include "base/hash.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/steps/step_service.hpp"
 #include "node/services/tasks/owned_blocks.hpp"
@@ -136,9 +135,8 @@ void RunSpending::grant(const std::string& name, const Value& granted, auction::
 }
 
 void StepService::on(CallId call, const UsageReportAsk& ask, const Turn& turn) {
-    auto fault = fault_in_usage(ask.usage);
-    if (!fault) fault = level_.refusal(level_16, gossip_);
-    if (fault) return turn.out.answer(call, Failed{std::move(*fault)});
+    if (auto fault = fault_in_usage(ask.usage))
+        return turn.out.answer(call, Failed{std::move(*fault)});
     const auto run = award_of(ask.award).and_then(
         [&](const auction::Award& award) { return run_for(award, turn); });
     if (!run) return turn.out.answer(call, Failed{run.error()});

@@ -2,7 +2,6 @@
 
 #include "auction/auctions.hpp"
 #include "base/blob_ref.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/step_ids.hpp"
 #include "node/services/tasks/log_values.hpp"
 #include "node/services/tasks/owned_blocks.hpp"
@@ -32,7 +31,6 @@ Error error_for_used_id(const OnceCall& once) {
 StepReceipts::StepReceipts(const Cores& cores)
     : workers_(cores.auctions.workers()),
       calls_(cores.calls),
-      level_(cores.level),
       node_(cores.setup.key.id().hex().substr(0, receipt_node_digits)),
       here_(cores.store) {
     cores.step_ids.keep_receipts_in(*this);
@@ -49,10 +47,6 @@ StepReceipts::Run* StepReceipts::run_of(const TaskId& task) {
     Run& run = runs_.insert_or_assign(task, Run{local->award, local->until}).first->second;
     if (local->log != nullptr) read(run, local->log);
     return &run;
-}
-
-bool StepReceipts::compares_writes() const {
-    return level_.current() >= level_16;
 }
 
 std::optional<bool> StepReceipts::declared(const Run& run, const std::string& name) const {
@@ -138,7 +132,7 @@ const Doubt* StepReceipts::doubt_of(const auction::Award& award) {
 bool StepReceipts::has_written(const auction::Award& award, const std::string& key) {
     std::ignore = doubt_of(award);  // it reads the receipts of earlier runs
     const Step* step = find_step(award, key);
-    return step != nullptr && compares_writes() && !step->receipts.is_empty();
+    return step != nullptr && !step->receipts.is_empty();
 }
 
 void StepReceipts::on_failures(const TaskId& task, const StepKey& step) {
@@ -149,7 +143,7 @@ std::optional<Error> StepReceipts::on_returned(const TaskId& task, const StepKey
                                                const Turn& turn) {
     Run& run = runs_.at(task);
     auto ended = run.steps.extract(key.key);  // I1
-    if (!ended || !compares_writes()) return std::nullopt;
+    if (!ended) return std::nullopt;
     Step& step = ended.mapped();
     step.failures = key.failures;
     if (!step.is_running(step.newest.execution)) return std::nullopt;  // it has made no call
@@ -184,7 +178,6 @@ Receipt StepReceipts::receipt_for(const StepContext& step, const OnceCall& once,
                     .after = once.after,
                     .keys = once.keys,
                     .shape = once.shape,
-                    .code = compares_writes() ? std::string() : step.code,
                     .label = once.label,
                     .node = once.is_local ? node_ : std::string(),
                     .kind = once.kind,
@@ -219,8 +212,7 @@ ReceiptVerdict StepReceipts::repeat(const Receipt& receipt, const Receipt& call,
     const bool has_its_id = call.chosen == 0 || call.id == receipt.id;
     const bool is_forgotten = !once.id_lasts && (receipt.is_old(call.made_ms) || !has_its_id);
     // The service would refuse a chosen id with other arguments.
-    const bool differs =
-        compares_writes() && call.chosen != 0 && call.arguments != receipt.arguments;
+    const bool differs = call.chosen != 0 && call.arguments != receipt.arguments;
     return {.is_done = is_taken && (is_forgotten || differs), .was_made = is_taken};
 }
 
@@ -239,12 +231,11 @@ ReceiptVerdict StepReceipts::recall(CallId call, const StepContext& context, Onc
     }
     Receipt fresh = receipt_for(context, once, turn);
     const auto [kind, id, replaces] =
-        compares_writes() ? step.receipts.match(fresh, wall_ms(turn.now.mesh_time()), once.is_probe)
-                          : step.receipts.find(fresh);
+        step.receipts.match(fresh, wall_ms(turn.now.mesh_time()), once.is_probe);
     const Receipt* known = kind == Found::nothing ? nullptr : step.receipts.at(id);
-    if (kind == Found::doubt) return {stop(*run, context.key, fresh, *known, turn)};
+    if (kind == Found::doubt) return {stop(*run, context.key, turn)};
     const bool is_claimed = kind == Found::earlier || kind == Found::declared;
-    if (is_claimed && once.is_chosen && !once.is_probe && compares_writes() &&
+    if (is_claimed && once.is_chosen && !once.is_probe &&
         step.receipts.uses_id_again(fresh, *known)) {
         return {error_for_used_id(once)};
     }
@@ -257,8 +248,7 @@ ReceiptVerdict StepReceipts::recall(CallId call, const StepContext& context, Onc
     }
     // The service of the call refuses an id that is used again for other contents.
     if (known != nullptr && once.is_chosen && known->arguments != fresh.arguments &&
-        (kind == Found::own || !compares_writes()) && !known->is_old(fresh.made_ms) &&
-        !is_other_code(known->code, fresh.code)) {
+        kind == Found::own && !known->is_old(fresh.made_ms)) {
         return {};
     }
     ReceiptVerdict recalled =
@@ -300,7 +290,7 @@ bool StepReceipts::add(const Run& run, Step& step, Receipt fresh, const OnceCall
         const std::uint64_t since_ms = fresh.is_gap() ? 0 : fresh.made_ms;  // no node remembers it
         const Receipt* gap = step.receipts.at({});
         if (gap == nullptr || gap->made_ms > since_ms)
-            change(step, {.execution = fresh.execution, .made_ms = since_ms, .code = fresh.code});
+            change(step, {.execution = fresh.execution, .made_ms = since_ms});
         return false;
     }
     step.requests[fresh.id] = 1;
@@ -339,10 +329,8 @@ void StepReceipts::release_held(const Turn& turn) {
     });
 }
 
-Error StepReceipts::stop(Run& run, const std::string& key, const Receipt& call,
-                         const Receipt& earlier, const Turn& turn) {
-    run.doubt = {key, error_for_doubt(key, call, earlier)};
-    if (run.doubt->is_of_other_code()) return run.doubt->error;
+Error StepReceipts::stop(Run& run, const std::string& key, const Turn& turn) {
+    run.doubt = {key, error_for_gap(key)};
     write(run, key, run.steps.at(key),
           here_.here(turn));  // a requeue withdraws the gap before this entry
     const auction::LoggedChoices logged{.life = run.award.epoch.life(), .gap = key};

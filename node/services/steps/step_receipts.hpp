@@ -39,7 +39,6 @@ public:
 
     [[nodiscard]] ReceiptVerdict recall(CallId call, const StepContext& step, OnceCall once,
                                         const Turn& turn) override;
-    [[nodiscard]] bool compares_writes() const override;
 
     void on_release(CallId call, Release then) override { held_.at(call).then = std::move(then); }
 
@@ -57,7 +56,7 @@ public:
     // Takes the `changed` from the mark of a step that begins.
     void on_began(const TaskId& task, const std::string& step, const Value& changed);
 
-    // Whether a try of the step with this key has written. False below level 16.
+    // Whether a try of the step with this key has written.
     [[nodiscard]] bool has_written(const auction::Award& award, const std::string& key);
 
     [[nodiscard]] bool has_run_of(const TaskId& task) const { return runs_.contains(task); }
@@ -133,15 +132,13 @@ private:
                                       const Turn& turn) const;
     [[nodiscard]] ReceiptVerdict repeat(const Receipt& receipt, const Receipt& call,
                                         const OnceCall& once) const;
-    [[nodiscard]] Error stop(Run& run, const std::string& key, const Receipt& call,
-                             const Receipt& earlier, const Turn& turn);
+    [[nodiscard]] Error stop(Run& run, const std::string& key, const Turn& turn);
     void change(Step& step, Receipt receipt);
     void on_answer(const OpenCall& call, ByteView body, Decoder& decoder);
     void write(Run& run, const std::string& key, Step& step, const Bytes& position);
 
     auction::Workers& workers_;
     ServiceCalls& calls_;
-    const MeshLevel& level_;
     std::string node_;  // the start of its id
     Position here_;
     std::map<TaskId, Run> runs_;

@@ -25,7 +25,6 @@ StepService::StepService(const Cores& cores)
       blobs_(cores.blobs),
       permits_(cores.permits),
       clock_(cores.clock),
-      level_(cores.level),
       gossip_(cores.gossip),
       here_(cores.store),
       probes_(cores),

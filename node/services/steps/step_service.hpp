@@ -196,7 +196,6 @@ private:
     Blobs& blobs_;
     Permits& permits_;
     VoterClock& clock_;
-    const MeshLevel& level_;
     const gossip::Gossip& gossip_;
     Position here_;
     WaitProbes probes_;

@@ -1,5 +1,4 @@
 // Step service: charges, and the settlements of runs that end or no longer count.
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/limits/limit_errors.hpp"
 #include "node/services/steps/step_service.hpp"
@@ -95,7 +94,7 @@ void StepService::settle_stopped(const auction::Award& award, const StoppedSettl
                    turn);
     RunSteps* run = counting_or_closing(award, turn);
     const NamedStep* block = run == nullptr ? nullptr : block_of_hold(*run, settlement.id);
-    if (block == nullptr || level_.current() < level_16) return;
+    if (block == nullptr) return;
     run->spent.settle(block->wait->name, settlement.spent);
     write_spending(*run, turn);
 }
@@ -104,8 +103,7 @@ void StepService::charge(const auction::Award& award, const TaskCharge& charged,
                          std::function<void(const Result<Reservation>&, const Turn&)> then) {
     const auto on_booked = [this, award, charged, then = std::move(then)](
                                const Result<Reservation>& booked, const Turn& later) {
-        const bool is_listed = booked && level_.current() >= level_16;
-        if (RunSteps* run = is_listed ? counting_or_closing(award, later) : nullptr) {
+        if (RunSteps* run = booked ? counting_or_closing(award, later) : nullptr) {
             run->spent.charge(charged.id, charged.limit, charged.amount);
             write_spending(*run, later);
         }

@@ -9,7 +9,7 @@
 namespace starling::node {
 namespace {
 
-// The mesh comes last, so that the workers of 0.3.0, which append this text, make the same keys.
+// The mesh comes last, because workers append this text to the name of a step.
 std::string key_suffix(std::uint64_t mesh, std::uint32_t life) {
     const std::string restart = life == 0 ? std::string() : "/restart-" + std::to_string(life);
     if (mesh == 0) return restart;

@@ -73,7 +73,7 @@ auction::TaskSpec spec_for(const OfferTerms& terms, const auction::Shown& shown)
     spec.sources = record.spec.sources;
     add_sources(spec, terms.spec->sources);
     // A step may have had its effect without being recorded, so only a deliberate restart may
-    // change its key. A mesh below level 16 cannot store that, and its offers have no key scope.
+    // change its key.
     if (spec.key_scope && terms.if_dead == IfDead::not_given && !shown.view->dropped)
         spec.key_scope = record.key_scope();
     return spec;

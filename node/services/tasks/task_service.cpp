@@ -6,7 +6,6 @@
 #include "features/schedules/calls.hpp"
 #include "node/kit/departures.hpp"
 #include "node/kit/latency.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/tasks/task_steps.hpp"
@@ -101,8 +100,7 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
     }
     if (auto refusal = ordered_.refusal(*spec, ask.wait, turn))
         return turn.out.answer(call, Failed{std::move(*refusal)});
-    if (!spec->key.empty() && level_.current() >= level_16)
-        spec->key_scope = {.mesh = mesh_number_};
+    if (!spec->key.empty()) spec->key_scope = {.mesh = mesh_number_};
     const bool has_terms = ask.spares_steps || !spec->sources.empty() ||
                            (if_dead != IfDead::restart && obeys_if_dead(*spec));
     const auto offered =
@@ -301,7 +299,6 @@ void TaskService::on_tick(const Turn& turn) {
         decisions_.record(DecisionKind::award, awarded.agent, awarded.after);
     }
     for (const auction::Completion& done : tasks_.take_completions()) {
-        if (level_.current() < level_16) break;  // older nodes do not know this part of a report
         decisions_.activity().advance(turn.now.boot_time);
         decisions_.activity().tasks_of(done.skill).count(done.after, false);
     }

@@ -56,7 +56,6 @@ public:
           causes_(cores.causes),
           permits_(cores.permits),
           gossip_(cores.gossip),
-          level_(cores.level),
           mesh_(cores.setup.genesis.mesh_id().hex()),
           mesh_number_(cores.setup.genesis.mesh_id().prefix()),
           here_(cores.store),
@@ -240,7 +239,6 @@ private:
     CauseLog& causes_;
     Permits& permits_;
     const gossip::Gossip& gossip_;
-    const MeshLevel& level_;
     std::string mesh_;           // its id
     std::uint64_t mesh_number_;  // the start of its id
     Position here_;

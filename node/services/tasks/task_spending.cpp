@@ -1,5 +1,4 @@
 // The cost of one task without its subtasks, from what its replicas have stored.
-#include "node/kit/mesh_level.hpp"
 #include "node/services/tasks/task_service.hpp"
 #include "node/services/tasks/task_values.hpp"
 
@@ -62,8 +61,6 @@ void add_totals(TaskCost& cost, const auction::Spending& totals) {
 }  // namespace
 
 void TaskService::on(CallId call, const SpendingAsk& ask, const Turn& turn) {
-    if (auto refusal = level_.refusal(level_16, gossip_))
-        return turn.out.answer(call, Failed{std::move(*refusal)});
     show(call, ask.task, Wanted::spending, turn);
 }
 

@@ -62,7 +62,7 @@ Result<Differences> changed_in(const Value& given) {
 }
 
 // A stop holds for one build with one set of declarations. Code that is not hashed may be another
-// in each stream. Workers of release 0.3.0 have their build in a label.
+// in each stream.
 Result<auction::Profile> with_code(auction::Profile profile, const WorkerOptions& options,
                                    const std::string& stream) {
     const std::string& build = options.build;
@@ -72,11 +72,11 @@ Result<auction::Profile> with_code(auction::Profile profile, const WorkerOptions
     }
     if (options.revision.size() > limits::name_bytes)
         return refused_worker("revision", "the revision is too long", "use at most 256 bytes");
-    if (build.empty() && (!options.revision.empty() || !options.changed.is_null() ||
-                          options.exact || options.repeatable)) {
-        return refused_worker(
-            "build", "revision, changed, exact and repeatable have no effect without a build",
-            "give the worker a build, such as a hash of its code");
+    if (build.empty() &&
+        (!options.revision.empty() || !options.changed.is_null() || options.repeatable)) {
+        return refused_worker("build",
+                              "revision, changed and repeatable have no effect without a build",
+                              "give the worker a build, such as a hash of its code");
     }
     auto changed = changed_in(options.changed);
     if (!changed) return tl::unexpected(changed.error());
@@ -84,11 +84,9 @@ Result<auction::Profile> with_code(auction::Profile profile, const WorkerOptions
     profile.has_repeatable_skills = options.repeatable;
     profile.owns_tasks = !build.empty();
     profile.code = {build, profile.agent, options.revision};
-    if (build.empty()) {
-        const auto* label = options.labels["starling_build"].as<std::string>();
-        profile.code.build = auction::cut_text(
-            label != nullptr ? *label : std::string(auction::unhashed_build) + profile.agent);
-    }
+    if (build.empty())
+        profile.code.build =
+            auction::cut_text(std::string(auction::unhashed_build) + profile.agent);
     Hasher hash("starling/v1/build");
     hash.add(profile.code.build);
     if (profile.owns_tasks) hash.add(options.revision).add(value_bytes(options.changed));

@@ -7,7 +7,6 @@
 #include "node/blobs/blobs.hpp"
 #include "node/calls/steps.hpp"
 #include "node/kit/carried_causes.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/tasks/log_values.hpp"
@@ -175,11 +174,8 @@ void WorkerService::on(CallId call, const TaskFailAsk& ask, const Turn& turn) {
 
 void WorkerService::on(CallId call, const TaskDeclineAsk& ask, const Turn& turn) {
     using auction::FailureReason;
-    // Older coordinators cannot look for another bidder, so they dead-letter the task at once.
-    if (ask.is_final && level_.current() < level_16)
-        return end_attempt(call, ask.award, {ask.reason, false}, turn);
     const FailureReason kind = ask.is_final ? FailureReason::unable : FailureReason::unwanted;
-    end_attempt(call, ask.award, {.reason = ask.reason, .kind = kind}, turn);
+    end_attempt(call, ask.award, {.reason = ask.reason, .kind = kind, .tag = ask.tag}, turn);
 }
 
 void WorkerService::on(CallId call, const TaskHandBackAsk& ask, const Turn& turn) {

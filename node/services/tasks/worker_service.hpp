@@ -57,7 +57,6 @@ public:
           node_name_(cores.setup.name),
           mesh_(cores.setup.genesis.mesh_id().hex()),
           hooks_(cores.hooks),
-          level_(cores.level),
           here_(cores.store),
           slots_(workers_) {}
 
@@ -199,7 +198,6 @@ private:
     std::string node_name_;
     std::string mesh_;  // its id
     const WriteHooks& hooks_;
-    const MeshLevel& level_;
     Position here_;
     Early<Arrival> assignments_;
     WorkerSlots slots_;

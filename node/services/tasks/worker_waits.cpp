@@ -4,7 +4,6 @@
 #include "base/hash.hpp"
 #include "base/value_codec.hpp"
 #include "node/calls/state.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/tasks/declarations.hpp"
@@ -59,7 +58,7 @@ void WorkerService::begin_takeover(TaskReplay& replay, const auction::Assignment
     const auction::Award award{awarded.record.id, awarded.epoch};
     const auction::Profile* profile = profile_of(award);
     auction::Takeover* takeover = workers_.takeover_of(award);
-    if (profile == nullptr || takeover == nullptr || level_.current() < level_16) return;
+    if (profile == nullptr || takeover == nullptr) return;
     const auction::Acceptances& acceptances = auctions_.acceptances_of(awarded.record.spec.skill);
     takeover->accepted = acceptances.number;
     if (!profile->owns_tasks) return;

@@ -122,7 +122,6 @@ void read_worker_fields(Fields& in, ServeOptions& options) {
     options.description = in.text("description");
     options.build = in.text("build");
     options.revision = in.text("revision");
-    options.exact = in.flag("exact");
     options.repeatable = in.flag("repeatable");
     const Value changed = object_field(in, "changed");
     if (const auto* entries = changed.as<Value::Map>()) {

@@ -94,11 +94,13 @@ RunFailure run_failure_in(Fields& in) {
 
 calls::Request<TaskReport> task_report_in(Fields& in, const Award& award, std::string_view action) {
     if (action == "progress") return calls::progress(award, in.text("note"));
-    const auto choices = action == "fail" ? choices_in(in) : last_choices_in(in);
+    const auto choices = action == "decline" ? decline_choices_in(in) : choices_in(in);
     if (action == "fail") return calls::fail_run(award, run_failure_in(in), choices);
-    if (action == "decline" && in.flag("final"))
-        return calls::decline_for_good(award, in.text("reason"), choices);
-    if (action == "decline") return calls::decline_run(award, in.text("reason"), choices);
+    if (action == "decline") {
+        const auto decline = in.flag("final") ? calls::decline_for_good : calls::decline_run;
+        const std::string reason = in.text("reason");
+        return decline(award, reason, choices, in.text("tag"));
+    }
     return calls::finish_run(award, in.value("result"), choices);
 }
 
@@ -220,8 +222,7 @@ std::vector<Field> worker_fields(Field::Kind object) {
         {"changed", R"(a JSON object from names of calls to "add", "repeat" or "reuse")", object},
         {"repeatable", "its steps may run again, so other builds can start a task afresh",
          Field::flag},
-        {"exact", "fail with upgrade_needed while the mesh cannot give tasks an owner",
-         Field::flag},
+        {"exact", "workers of release 0.4.0 send this; it always holds", Field::flag},
         {"description", "what the skills do, for people and models"},
         {"schema", "the JSON Schema of the payloads, for the tool of a skill without a contract",
          object},
@@ -313,11 +314,7 @@ const std::vector<Route> task_route_table{
      "Report If `counts` is false, the task was reassigned.",
      "completes a task with a result",
      report_task,
-     {epoch_field,
-      {"result", "any JSON", Field::value},
-      choices_field,
-      replayed_field,
-      report_field}},
+     {epoch_field, {"result", "any JSON", Field::value}, choices_field, replayed_field}},
     {"POST",
      "/v1/tasks/{task}/fail",
      needs(scope::work),
@@ -349,6 +346,7 @@ const std::vector<Route> task_route_table{
      report_task,
      {epoch_field,
       {"reason", "why this worker does not want the task"},
+      {"tag", "a string for other workers to compare; the attempt keeps its first 256 bytes"},
       {"final", "never give it to this agent again, and dead-letter it if no other worker bids",
        Field::flag},
       choices_field,

@@ -64,7 +64,7 @@ TEST_CASE("frames that cannot be opened change nothing and are counted", "[node]
 
     CHECK(village.inject(0, 1, Bytes{1, 2, 3}) == FrameVerdict::malformed);
     CHECK(village.inject(0, 1,
-                         frame_of({.version = level_16 + 1, .kind = Kind::ping, .link = link})) ==
+                         frame_of({.version = level_17 + 1, .kind = Kind::ping, .link = link})) ==
           FrameVerdict::unknown_version);
     CHECK(village.inject(0, 1, frame_of({.kind = static_cast<Kind>(3), .link = link})) ==
           FrameVerdict::unknown_kind);
@@ -82,7 +82,7 @@ TEST_CASE("a node of another protocol is refused, and both numbers are told once
     Village village(2);
     REQUIRE(village.run_until([&] { return all_ready(village, 2); }, 2s));
     const NodeId peer = village.node(1).id();
-    const auto frame = frame_of({.version = level_16 + 1, .kind = Kind::hello});
+    const auto frame = frame_of({.version = level_17 + 1, .kind = Kind::hello});
     Moment now = village.now();
     const auto refused = [&](Effects& out) {
         CHECK(village.node(0).on_frame(peer, frame, now, out) == FrameVerdict::unknown_version);
@@ -93,8 +93,8 @@ TEST_CASE("a node of another protocol is refused, and both numbers are told once
     const auto told =
         std::ranges::find(first.traced(), Event::protocol_differs, &TraceRecord::event);
     CHECK(told->fields[0] == peer.prefix());
-    CHECK(told->fields[1] == level_16 + 1);
-    CHECK(told->fields[2] == level_16);
+    CHECK(told->fields[1] == level_17 + 1);
+    CHECK(told->fields[2] == level_17);
     REQUIRE(first.outgoing().size() == 1);  // from its number the other one learns ours
     CHECK(first.outgoing()[0].kind == Kind::reject);
 
@@ -110,7 +110,7 @@ TEST_CASE("the answer to a node of another protocol is not answered", "[node][fr
     Village village(2);
     REQUIRE(village.run_until([&] { return all_ready(village, 2); }, 2s));
     Effects out;
-    const auto frame = frame_of({.version = level_16 + 1, .kind = Kind::reject});
+    const auto frame = frame_of({.version = level_17 + 1, .kind = Kind::reject});
     CHECK(village.node(0).on_frame(village.node(1).id(), frame, village.now(), out) ==
           FrameVerdict::unknown_version);
     CHECK(out.outgoing().empty());

@@ -83,14 +83,14 @@ void come_and_go(std::uint32_t pods) {
     mesh.run(40s);
     CHECK(mesh.removed() == pods);
     CHECK(mesh.value(0, OverviewAsk{1min}).attention.empty());
-    mesh.levels = {protocol, level_16 + 1};
+    mesh.levels = {protocol, level_17 + 1};
     for (std::size_t voter = 0; voter < pod; ++voter) {
         mesh.kill(voter);
         mesh.start(voter);
         mesh.await_ready(voter);
     }
     mesh.run(1s);
-    CHECK(mesh.value(0, UpgradeFinishAsk{}).level == level_16 + 1);
+    CHECK(mesh.value(0, UpgradeFinishAsk{}).level == level_17 + 1);
 }
 
 TEST_CASE("ephemeral nodes that stop or crash hinder nothing", "[node][ephemeral]") {

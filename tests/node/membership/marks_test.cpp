@@ -174,7 +174,6 @@ TEST_CASE("a mark of a boot that the disk never had is a proof, whatever its num
     One one;
     for (const Boot boot : {Boot{20}, Boot{30}}) {
         one.marks.emplace(one.journal, boot, one.shelf, one.now);
-        one.marks->list_boots();
         Effects out;
         out.persist(Table::tasks, view_of("key"), view_of("value"));
         one.marks->on_tick(one.key, {}, one.now, out);

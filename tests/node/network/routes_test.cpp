@@ -92,8 +92,8 @@ struct Detour : RouteWorld {
 
 routes::Contents link_with(Kind kind, LinkId link, ByteView body) {
     routes::SendStream stream;
-    stream.push(header_bytes({level_16, Kind::hello, link, 0}), {}, true);
-    stream.push(header_bytes({level_16, kind, link, 0}), body, true);
+    stream.push(header_bytes({protocol, Kind::hello, link, 0}), {}, true);
+    stream.push(header_bytes({protocol, kind, link, 0}), body, true);
     routes::Contents contents{stream.next({})};
     contents.segment->link = link;
     return contents;
@@ -111,15 +111,6 @@ TEST_CASE("the router sends nothing while direct links work", "[routes]") {
     world.start(4);
     world.run(10s);
     CHECK(world.is_linked());
-    CHECK(world.router_frames == 0);
-}
-
-TEST_CASE("the router does nothing below level 16", "[routes]") {
-    RouteWorld world(4, level_16 - 1);
-    world.has_quorum = false;
-    world.run(5s);
-    world.connect_only(line);
-    world.run(20s);
     CHECK(world.router_frames == 0);
 }
 

@@ -1,13 +1,14 @@
 // Concurrent patches of the fields below the top level of a shared key.
 #include "base/merge_patch.hpp"
-#include "base/protocol.hpp"
 #include "base/rng.hpp"
 #include "crdt/field_stamps.hpp"
 #include "features/ladder/calls.hpp"
 #include "node/calls/state.hpp"
-#include "node/calls/upgrade.hpp"
+#include "node/policy/conflicts.hpp"
+#include "node/policy/field_join.hpp"
 #include "tests/node/calling_village.hpp"
 
+#include <array>
 #include <string>
 #include <vector>
 
@@ -30,8 +31,7 @@ Value battery(int level) {
 }
 
 struct Fleet : CallingVillage {
-    explicit Fleet(const Value& first, Levels release = release_levels())
-        : CallingVillage(3, release) {
+    explicit Fleet(const Value& first) : CallingVillage(3) {
         value(0, WriteAsk{{WriteStep::set(key, first)}});
     }
 
@@ -192,36 +192,40 @@ TEST_CASE("no change of an own nested field is lost, whichever nodes hear each o
     CHECK(fleet.rivals().empty());
 }
 
-TEST_CASE("nested fields merge once the upgrade is finished, also in a value patched before",
-          "[node][conflicts][upgrade]") {
-    Fleet fleet(robots({}), {protocol, protocol});
-    fleet.levels = release_levels();
-    for (std::size_t node = 0; node < 3; ++node) {
-        fleet.kill(node);
-        fleet.start(node);
-        fleet.run(2s);
-    }
-    fleet.patch_at_once(robots({{"r1", 1}}), robots({{"r2", 2}}));
-    const Map apart{{"ann", robots({{"r1", 1}})}, {"bob", robots({{"r2", 2}})}};
-    CHECK(fleet.rivals() == apart);
+TEST_CASE("values with the top-level stamps of release 0.3.0 conflict as before, and later merge",
+          "[node][conflicts]") {
+    const auto joined = [](const Bytes& one, const Bytes& other) {
+        const std::array values{detail::unpacked(one), detail::unpacked(other)};
+        const std::array ancestries{crdt::Ancestry::in(one), crdt::Ancestry::in(other)};
+        const std::array versions{MapVersion{values.data(), ancestries.data()},
+                                  MapVersion{&values[1], &ancestries[1]}};
+        const auto no_rule = [](const auto& /*live*/) { return std::optional<Value>(); };
+        const auto both = join_fields(versions, no_rule).value().values;
+        return std::vector{detail::unpacked(both[0]), detail::unpacked(both[1])};
+    };
+    const auto stored = [](std::uint64_t origin, const Value& value) {
+        const crdt::ShortDot dot{origin, 1};
+        return crdt::Ancestry{.clock = {dot}, .stamps = {{"robots", dot}}}.behind(value);
+    };
+    const Value first = Map{{"robots", Map{{"r1", 1}}}};
+    const Value second = Map{{"robots", Map{{"r2", 2}}}};
+    CHECK(joined(stored(7, first), stored(8, second)) == std::vector{first, second});
 
-    REQUIRE(fleet.value(0, UpgradeFinishAsk{}).level == level_16);
-    fleet.run(1s);
-    CHECK(fleet.rivals() == apart);
-    const Value shown = fleet.everywhere();
-    fleet.patch_at_once(robots({{"r3", 3}}), robots({{"r4", 4}}));
-    CHECK(fleet.everywhere() == merged(shown, robots({{"r3", 3}, {"r4", 4}})));
-    const auto listed = fleet.value(2, ContestsAsk{}).contests.at(0).values;
-    REQUIRE(listed.size() == 2);
-    CHECK(listed.back().overwritten);  // the patch that lost before the finish
-    CHECK(listed.back().value == apart.at(listed.back().agent));
+    crdt::View view;
+    view.value = stored(7, first);
+    const auto patched = [&](std::uint64_t boot, const char* robot) {
+        const Value next = Map{{"robots", Map{{"r1", 1}, {robot, 0}}}};
+        return changed_fields(&view, next, {{NodeId{}, Boot{boot}}, 1});
+    };
+    const Value all = Map{{"robots", Map{{"r1", 1}, {"r3", 0}, {"r4", 0}}}};
+    CHECK(joined(patched(1, "r3"), patched(2, "r4")) == std::vector{all, all});
 }
 
 TEST_CASE("stamps that do not describe their value are not read", "[node][conflicts]") {
     const Map map{{"a", Map{{"b", 1}}}};
     crdt::Ancestry ancestry{.clock = {{7, 3}}};
     crdt::FieldStamps stamps;
-    stamps.change({}, map, {7, 3}, crdt::Depth::nested);
+    stamps.change({}, map, {7, 3});
     stamps.store_in(ancestry, map, crdt::Depth::nested);
     const auto reads = [&](const Map& value) {
         return crdt::FieldStamps::in(ancestry, value, crdt::Depth::nested).has_value();

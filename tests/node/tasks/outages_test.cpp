@@ -129,12 +129,5 @@ TEST_CASE("keep_worker needs a time, and a skill without limits", "[outages]") {
     }
 }
 
-TEST_CASE("keep_worker is refused below level 16", "[outages]") {
-    Village mesh(1, false, Levels{});
-    REQUIRE(mesh.run_until([&] { return mesh.node(0).ready(); }));
-    const WriteAsk write{{policy_replacement(keeping({}))}};
-    CHECK(error_of(mesh.ask<Written>(0, write)) == "upgrade_needed");
-}
-
 }  // namespace
 }  // namespace starling::node::step_mesh::outages_test

@@ -8,7 +8,6 @@
 #include "node/kit/cause_log.hpp"
 #include "node/kit/decision_metrics.hpp"
 #include "node/kit/inputs.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/service_calls.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
@@ -40,7 +39,6 @@ struct GroupContext {
     const EventLosses& losses;
     const LossInheritance& inheritance;
     DepartedFloors& departed;
-    const MeshLevel& level;
     NodeId self;
     Boot boot;
     std::uint64_t last_work = 0;
@@ -56,12 +54,6 @@ struct GroupContext {
     // The id of a delivery or a consumer, which no other node or boot uses.
     [[nodiscard]] std::string id_of(std::uint64_t number) const {
         return id_prefix + std::to_string(number);
-    }
-
-    // The slot gives up events that were published by this time, and that it has not handled.
-    void note_discarded(SlotRecord& slot, std::uint64_t published_ms) const {
-        if (level.current() >= level_16)
-            slot.discarded_ms = std::max(slot.discarded_ms, published_ms);
     }
 };
 

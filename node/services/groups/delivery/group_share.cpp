@@ -30,10 +30,10 @@ bool cannot_commit(const GroupPartition& slot, const ConsumerLiveness& liveness)
 
 // A new page may displace the oldest, whose letters were all published by now.
 std::optional<GroupWrite> tended(const DeadLetters& letters, const SlotRecord& record,
-                                 const GroupContext& context, const Turn& turn) {
+                                 const Turn& turn) {
     if (record.pages.size() < DeadLetters::pages_max) return letters.tend(record);
     SlotRecord next = record;
-    context.note_discarded(next, wall_ms(turn.now.mesh_time()));
+    next.note_discarded(wall_ms(turn.now.mesh_time()));
     return letters.tend(next);
 }
 
@@ -416,7 +416,7 @@ std::optional<GroupWrite> GroupShare::tend_owned(std::uint32_t number, GroupCons
     if (!slot.is_spread && gave_out && !slot.can_carry()) return write_of(number, slot.record);
     if (!slot.record.dead.empty() || !slot.record.pages.empty()) {
         const DeadLetters letters(context_.store, slot_key(name_, number), turn.out, slot.version);
-        if (auto write = tended(letters, slot.record, context_, turn)) return write;
+        if (auto write = tended(letters, slot.record, turn)) return write;
     }
     const bool may_gather = stays && !context_.is_draining && !slot.is_mailbox;
     if (may_gather && slot.is_gathering(now)) return std::nullopt;
@@ -427,8 +427,7 @@ std::optional<GroupWrite> GroupShare::tend_owned(std::uint32_t number, GroupCons
         feed_.pass_departed(slot, next.checkpoint);
         if (reports) {
             const auto losses = feed_.source().losses();
-            context_.note_discarded(
-                next, report_losses(next, {name_, number}, losses, turn.now.mesh_time()));
+            next.note_discarded(report_losses(next, {name_, number}, losses, turn.now.mesh_time()));
         }
         // The last commit also releases the slot. The next owner's write replicates its outputs.
         if (!stays && slot.done.empty() && slot.queue.in_hand() == 0) next.owner = {};
@@ -468,7 +467,7 @@ std::optional<GroupWrite> GroupShare::tidy(std::uint32_t number, WallTime now) {
         return std::nullopt;
     }
     auto next = slot.tidied(slot.queue.is_complete() ? feed_.all_received() : Checkpoint());
-    if (next && next->dropped > slot.record.dropped) context_.note_discarded(*next, wall_ms(now));
+    if (next && next->dropped > slot.record.dropped) next->note_discarded(wall_ms(now));
     return next ? std::optional(write_of(number, *next)) : std::nullopt;
 }
 

@@ -248,7 +248,7 @@ void MailCommits::write(const std::string& key, WriteStep step, bool acknowledge
                         std::uint64_t outputs_end) {
     partitions_.at(key).is_busy = true;
     WriteAsk ask{{std::move(step)}};
-    ask.options.copies = gossip_.present_count() > 1 ? 2 : 1;
+    if (gossip_.present_count() > 1) ask.options.copies = 2;
     calls_.ask(std::move(ask), [this, key, acknowledges, outputs_end](
                                    const Result<Written>& written, const Turn& turn) {
         Partition& partition = partitions_.at(key);

@@ -125,7 +125,6 @@ void MailService::on(CallId call, const MailSendAsk& ask, const Turn& turn) {
     if (letter.id.empty()) letter.id = ask.options.id;
     if (letter.id.empty()) letter.id = new_id(turn.now.wall);
     WriteAsk write{{sending_of(letter, ask.options.agent)}, ask.options};
-    write.is_single_copy = ask.is_single_copy;
     if (const auto fault = detail::fault_in(write.steps.front().value)) {
         return turn.out.answer(call, Failed{*fault});
     }

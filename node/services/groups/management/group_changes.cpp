@@ -180,7 +180,7 @@ std::optional<GroupWrite> GroupChanges::slot_write(Running& change, const GroupR
         change.in_write = 1;
     } else {
         change.in_write = 1;
-        if (change.action == GroupAction::drop) context_.note_discarded(next, change.published_ms);
+        if (change.action == GroupAction::drop) next.note_discarded(change.published_ms);
         auto write = letters.settle(next, place, change.action == GroupAction::requeue);
         if (write) return write;
         change.error = Error{ErrorCode::not_found, "event_gone",

@@ -21,6 +21,7 @@
 #include "crdt/dot.hpp"
 #include <starling/value.hpp>
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -241,7 +242,12 @@ struct SlotRecord {
 
     [[nodiscard]] std::uint64_t next_output() const { return first_output + outputs.size(); }
 
-    // Appends it so that consumers order it last, whatever its time. `level` is that of the mesh.
+    // The slot gives up events that were published by this time, and that it has not handled.
+    void note_discarded(std::uint64_t published_ms) {
+        discarded_ms = std::max(discarded_ms, published_ms);
+    }
+
+    // Appends it so that consumers order it last, whatever its time.
     void add_output(GroupOutput output);
 
     // The checkpoint counts for this reset from now on: all events are handled again.

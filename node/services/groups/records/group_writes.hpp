@@ -18,7 +18,7 @@ namespace starling::node {
     WriteStep step = WriteStep::set(std::move(write.key), std::move(write.record));
     step.if_version = std::move(write.version);
     WriteAsk ask{{std::move(step)}};
-    ask.options.copies = gossip.present_count() > 1 ? 2 : 1;
+    if (gossip.present_count() > 1) ask.options.copies = 2;
     ask.options.trace = std::move(write.trace);
     return ask;
 }

@@ -1,6 +1,5 @@
 #include "node/services/groups/records/held_ids.hpp"
 
-#include "node/kit/mesh_level.hpp"
 #include "node/services/groups/records/dead_letters.hpp"
 #include "node/services/groups/records/departed_floors.hpp"
 
@@ -60,7 +59,6 @@ private:
 }  // namespace
 
 void HeldIds::hold(const crdt::IdentifiedWrite& write, IdHolder holder, const Turn& turn) {
-    if (level_.current() < level_16) return;
     const auto group = departed_.group(group_key(holder.group), turn.out).first;
     if (!group) return;
     holder.kind = kind_of_group(*group);
@@ -73,7 +71,6 @@ void HeldIds::hold(const crdt::IdentifiedWrite& write, IdHolder holder, const Tu
 
 void HeldIds::on_tick(const Turn& turn) {
     crdt::GivenIds& ids = store_.ids();
-    if (level_.current() >= level_16) ids.join_snapshots();
     const auto due = next_deadline();
     if (!due || turn.now.boot_time < *due) return;
     due_ = turn.now.boot_time + holds_checked_every;

@@ -39,10 +39,9 @@ struct IdHolder {
 
 class HeldIds {
 public:
-    explicit HeldIds(const Cores& cores)
-        : store_(cores.store), departed_(cores.departed), level_(cores.level) {}
+    explicit HeldIds(const Cores& cores) : store_(cores.store), departed_(cores.departed) {}
 
-    // Does nothing below level 16. It sets the holder's `kind`.
+    // It sets the holder's `kind`.
     void hold(const crdt::IdentifiedWrite& write, IdHolder holder, const Turn& turn);
 
     // The replica of a record of any group has changed.
@@ -54,7 +53,6 @@ public:
 private:
     crdt::Store& store_;
     DepartedFloors& departed_;
-    const MeshLevel& level_;
     bool has_news_ = false;
     std::uint64_t checked_ = 0;  // IdHolds::added() at the last check
     BootTime due_{};
