@@ -49,10 +49,11 @@ def check_keys(release: str) -> None:
             work_test.expect(each["key"], now[each["key"]], each.get("value"))
 
 
-async def complete_work_of_level_14(node: Kept, mesh: starling.Mesh) -> None:
+async def complete_work_of_level_14(node: Kept, mesh: starling.Mesh,
+                                    release: work_test.Release) -> None:
     """The key of a task without a quorum is valid only at its own node, so its id is used."""
     with suppress(starling.TaskNotFound):
-        await work_test.complete_work_of_level_14(mesh)
+        await work_test.complete_work_of_level_14(mesh, release)
     (task,) = node.told("task", "ls", "--skill", "mow")["items"]
     work_test.expect("task without a quorum", await mesh.result(task["id"]), "LAWN")
     work_test.expect("last task of the queue", await mesh.result("bulk-1499"), -1499)
@@ -68,10 +69,11 @@ async def check_work(name: str) -> None:
             await work_test.read_lasting(mesh, release)
             await work_test.read_retained(mesh, release)
             await work_test.read_results(mesh, release)
-            node.told("upgrade", "finish")
+        node.told("upgrade", "finish")
+        async with work_test.client_of(node, work_test.WORKER) as mesh:
             if release.level >= 14:
-                await complete_work_of_level_14(node, mesh)
-            await work_test.complete_work(mesh)
+                await complete_work_of_level_14(node, mesh, release)
+            await work_test.complete_work(mesh, release)
             if release.level >= 15:
                 await work_test.complete_work_of_level_15(mesh)
 

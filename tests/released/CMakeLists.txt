@@ -10,7 +10,7 @@ if(TARGET starling_program)
     starling_script_test(released_${topic} LABELS cluster TIMEOUT 240
       COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
   endforeach()
-  foreach(release defe4e27 9372c7f2 346b8df2)
+  foreach(release defe4e27 9372c7f2 346b8df2 ac2cbd52)
     starling_script_test(released_work_${release} LABELS cluster TIMEOUT 240
       COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/work_test.py ${release})
   endforeach()

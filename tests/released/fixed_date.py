@@ -4,7 +4,7 @@ import subprocess
 import time
 from datetime import UTC, datetime
 
-DATE = datetime(2027, 1, 7, 0, 1, tzinfo=UTC)  # after the newest stored data was written
+DATE = datetime(2027, 1, 12, 0, 1, tzinfo=UTC)  # after the newest stored data was written
 
 # This library shifts only the wall clock. It allocates nothing, so sanitized programs can load it.
 SOURCE = """

@@ -15,10 +15,13 @@ import starling
 
 SOCKET, EFFECTS, RELEASE, *HALTS = sys.argv[1:]
 # The upgrade step for an unnamed call that equals one from before a save.
-NAMES_DRAWS = RELEASE == "346b8df2" and not HALTS
+RENAMES_DRAWS = RELEASE == "346b8df2" and not HALTS
+HAS_BUILDS = RELEASE not in ("9372c7f2", "346b8df2")  # 0.4.0 and later
 ALMOST_A_YEAR = 360 * 86400
 Task = starling.Task[Any]
-agent = starling.Agent("shop", node=f"unix:{SOCKET}", timeout=120)
+# The tasks always pass to another build, whether or not this file has changed since the release.
+VERSION = {"version": "halting"} if HALTS and HAS_BUILDS else {}
+agent = starling.Agent("shop", node=f"unix:{SOCKET}", timeout=120, **VERSION)
 
 
 class DeclinedError(ConnectionError):
@@ -85,12 +88,12 @@ async def draw(_: None) -> int:
     return Path(EFFECTS).read_text().splitlines().count("draw")
 
 
-@agent.skill("save", suspend_after=0, **({"changed": {"draw-*": "reuse"}} if NAMES_DRAWS else {}))
+@agent.skill("save", suspend_after=0, **({"changed": {"draw-*": "reuse"}} if RENAMES_DRAWS else {}))
 async def save(_: None, task: Task) -> list[int]:
     """Resumes from a save, and then repeats an unnamed call. The rules of the task number it."""
     drawn = task.saved or []
     while len(drawn) < 2:
-        name = f"draw-{len(drawn)}" if NAMES_DRAWS else None
+        name = f"draw-{len(drawn)}" if RENAMES_DRAWS or HAS_BUILDS else None
         drawn = [*drawn, await task.offer("draw", name=name)]
         if len(drawn) == 2:
             await gate(task)
@@ -122,10 +125,24 @@ async def receipt(euros: int, task: Task) -> str:
         await agent.mesh.add("booked", euros)
         await agent.mesh.update("books/total", lambda total: (total or 0) + euros)
         await agent.mesh.send("auditor", euros)
+        if HAS_BUILDS:
+            await agent.mesh.set("stage", "booking")
         await halt("receipt")
         return "booked"
 
     return await task.step("book", book)
+
+
+async def rename(_: None, task: Task) -> str:
+    """Only the stored acceptance tells the new revision that `charge` is the recorded `pay`."""
+    paid = await task.step("pay" if HALTS else "charge", lambda: effect("pay"))
+    await gate(task)
+    return paid
+
+
+async def interrupted(text: str) -> str:
+    await halt("interrupted")
+    return effect(text)
 
 
 def serve_pydantic_ai() -> None:
@@ -186,4 +203,9 @@ if __name__ == "__main__":
     if RELEASE != "9372c7f2":  # it has no receipts, and no durable agent of this framework
         agent.skill("receipt")(receipt)
         serve_openai_agents()
+    if HAS_BUILDS:
+        agent.skill("rename", suspend_after=0, revision=None if HALTS else "2")(rename)
+        agent.skill("interrupted")(interrupted)
+        if not HALTS:
+            agent.skill("queued")(effect)
     agent.run()

@@ -27,7 +27,8 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 import starling
 
 SETTLING = 15  # seconds in which a node would free or convert stored data by mistake
-LOWEST_LEVEL = 15
+LOWEST_LEVEL = 16
+WORKER = "ann"  # the agent name to which the suspended tasks belong
 ALMOST_A_YEAR = 360 * 86400
 # The yearly schedule is due on this day, and the retention of tasks and events ends soon after.
 RETAINED_UNTIL = datetime(2027, 12, 1, tzinfo=UTC)
@@ -47,6 +48,7 @@ RELEASES = {
     "defe4e27": Release(13, DEFE4E27_DATE, DEFE4E27_DATE + timedelta(hours=12), 2),
     "9372c7f2": Release(14, DATE, RETAINED_UNTIL, 0),
     "346b8df2": Release(15, DATE, RETAINED_UNTIL, 0),
+    "ac2cbd52": Release(16, DATE, RETAINED_UNTIL, 0),
 }
 
 
@@ -76,6 +78,10 @@ async def read_lasting(mesh, release):
         expect("value file", (await mesh.get("scan")).value, bytes(range(256)) * 4000)
         expect("deleted value file", bool(await mesh.get("gone")), False)
         expect("patched value", (await mesh.get("form")).value, {"a": 1, "b": {"c": 2, "d": 3}})
+    if release.level >= 16:
+        expect("counter after a delete", (await mesh.get("reset")).value, 5)
+        robots = {"r1": {"x": 4}, "r2": {"x": 9}}
+        expect("nested patches of two nodes", (await mesh.get("yard")).value, {"robots": robots})
 
 
 async def read_retained(mesh, release):
@@ -87,6 +93,9 @@ async def read_retained(mesh, release):
     expect("questions", len(await mesh.questions()), 1)
     if release.level >= 15:
         expect("history", len(await mesh.history("form")), 2)
+    if release.level >= 16:
+        expect("counter with a TTL", (await mesh.get("quota")).value, 3)
+        expect("set with a TTL", list((await mesh.get("badges")).value), ["gold"])
 
 
 async def read_results(mesh, release):
@@ -95,7 +104,7 @@ async def read_results(mesh, release):
         expect("output", [chunk.data async for chunk in mesh.output("spell-1")], list("owl"))
 
 
-agent = starling.Agent("reviewer")  # the target of `python -m starling replay`
+agent = starling.Agent(WORKER)  # the target of `python -m starling replay`
 
 
 @agent.skill("refund")
@@ -124,7 +133,13 @@ def replay(node):
     return done.returncode, json.loads(done.stdout)
 
 
-async def complete_work(mesh):
+async def accept(mesh, release, skill):
+    """From level 16, a suspended task belongs to the build that began it, and needs this."""
+    if release.level >= 16:
+        expect(f"accepted tasks of {skill}", await mesh.accept_tasks(skill=skill), 1)
+
+
+async def complete_work(mesh, release):
     seen = []
 
     @mesh.on("order.paid", group="billing")
@@ -141,6 +156,7 @@ async def complete_work(mesh):
 
     mesh.skill(refund)
     await mesh.ready()
+    await accept(mesh, release, "refund")
     await mesh.answer_question((await mesh.questions())[0].id, "yes")
     expect("successor of a suspended task", await mesh.result("notify-1"), [42, 300_000, "yes"])
     expect("queued task", await mesh.result("queued-1"), 200_000)
@@ -149,7 +165,7 @@ async def complete_work(mesh):
     expect("backlog of the group", sorted(seen), [3, 4, 5])
 
 
-async def complete_work_of_level_14(mesh):
+async def complete_work_of_level_14(mesh, release):
     @mesh.skill("bulk", slots=16)
     async def bulk(n):
         return -n
@@ -157,6 +173,7 @@ async def complete_work_of_level_14(mesh):
     mesh.skill(hold)
     mesh.skill("mow")(str.upper)
     await mesh.ready()
+    await accept(mesh, release, "hold")
     await mesh.publish("order.released", "go", subject="acme")
     expect("task that holds a lock", await mesh.result("hold-1"), "go")
     for n in range(1500):
@@ -181,8 +198,8 @@ async def complete_work_of_level_15(mesh):
 
 
 @contextlib.asynccontextmanager
-async def client_of(node):
-    client = starling.connect("reviewer", node=f"unix:{node.socket}", timeout=30)
+async def client_of(node, agent="reviewer"):
+    client = starling.connect(agent, node=f"unix:{node.socket}", timeout=30)
     async with asyncio.timeout(120), client as mesh:
         yield mesh
 
@@ -214,10 +231,10 @@ async def check(name, real_date, apart):
             counts = {each["skill"]: each["counts"][verdicts[each["skill"]]]
                       for each in report["skills"]}
             expect("replay", (code, counts), (1, {"refund": 1, "hold": int(release.level >= 14)}))
-            async with client_of(nodes[release.worker_node]) as mesh:
+            async with client_of(nodes[release.worker_node], WORKER) as mesh:
                 if release.level >= 14:
-                    await complete_work_of_level_14(mesh)
-                await complete_work(mesh)
+                    await complete_work_of_level_14(mesh, release)
+                await complete_work(mesh, release)
                 if release.level >= 15:
                     await complete_work_of_level_15(mesh)
     print(f"{name}: passed on {now:%Y-%m-%d}, at levels {LOWEST_LEVEL} and {highest}")
