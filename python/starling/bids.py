@@ -10,8 +10,7 @@ from .durations import Duration, in_seconds
 from .errors import Invalid
 
 NUMBERS = ("cost", "seconds", "confidence")
-# A Python worker adds the second itself (deploys/rolling.py). One of release 0.3 adds both.
-BUILD_LABEL, PAYLOAD_LABEL = "starling_build", "starling_payload"
+PAYLOAD_LABEL = "starling_payload"  # a worker adds it itself (deploys/rolling.py)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -127,9 +126,7 @@ class Worker:
 
     @classmethod
     def of(cls, document: dict[str, Any]) -> Worker:
-        said = {"build": "", "revision": ""} | document
-        fields = {name: said[name] for name in cls.__dataclass_fields__}
+        fields = {name: document[name] for name in cls.__dataclass_fields__}
         labels = dict(fields["labels"] or {})
-        build, _ = labels.pop(BUILD_LABEL, ""), labels.pop(PAYLOAD_LABEL, "")
-        fields["build"] = fields["build"] or build
+        labels.pop(PAYLOAD_LABEL, None)
         return cls(**fields | {"labels": labels, "bid": Bid.of(fields["bid"])})

@@ -219,19 +219,19 @@ def timeout_of(kind: type[_E], *texts: str, **details: Any) -> _E:
 
 # Fields of the HTTP API that this package takes under another name.
 _KEYWORDS = {
-    "deadline_ms": "within, in milliseconds,",
-    "duration_ms": "seconds, in milliseconds,",
+    "deadline_ms": "within",
+    "duration_ms": "seconds",
     "expected": "if_version",
     "from": "since",
     "if": "when",
     "in": "project",
-    "keep_ms": "keep, in milliseconds,",
-    "limit_ms": "limit, in milliseconds,",
+    "keep_ms": "keep",
+    "limit_ms": "limit",
     "max_attempts": "attempts",
     "operation": "id",
     "since_ms": "since",
-    "term_ms": "term, in milliseconds,",
-    "within_ms": "within, in milliseconds,",
+    "term_ms": "term",
+    "within_ms": "within",
 }
 
 # For names that this package does not know: the code of a general error, then the HTTP status.
@@ -265,9 +265,8 @@ def error_of(status: int, document: Any) -> Error:
     details = dict(document)
     message, hint = str(details.pop("message", "")), str(details.pop("hint", ""))
     field = details.get("field", "")
-    is_renamed = details["name"] == "query_malformed" and field in _KEYWORDS
-    if is_renamed and message.startswith(f"{field} "):  # only the wording depends on the text
-        message = _KEYWORDS[field] + message.removeprefix(field)
+    if details["name"] == "query_malformed" and field in _KEYWORDS:
+        message = f"invalid argument {_KEYWORDS[field]}: {message}"
         hint = f"correct that argument; in the HTTP API it is the field `{field}`"
     known = Error._classes.get(details["name"]) or _BY_CODE.get(str(details.get("code")))
     return (known or _BY_STATUS.get(status, Failed))(message, hint, **details)

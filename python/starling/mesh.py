@@ -479,7 +479,6 @@ def connect(
     Raises:
         NoNode: None of your nodes is running on this machine.
         NodeUnreachable: No node is listening on the socket, or at any address of the string.
-        NodeTooOld: The node runs a release before 0.3.0.
         ServerUntrusted: No node has a certificate that the connection string accepts.
     """
     return Mesh(agent, selected_node(node, url), timeout, grace, version)

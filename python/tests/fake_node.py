@@ -14,7 +14,7 @@ DROP = "drop"  # ends the connection instead of answering
 HANG = "hang"  # never answers
 # The responses to the requests of connect() and close().
 CONNECTING: dict[str, Any] = {
-    "/v1/status": {"stalled_members": []},
+    "/v1/status": {},
     "/v1/session": [],
     "/v1/session/drain": {},
     "/v1/stranded": {"items": []},  # a starting worker asks for it

@@ -77,12 +77,12 @@ def _is_open(question: HumanQuestion[Any]) -> bool:
 
 
 def _check_target(
-    question: HumanQuestion[Any], asked: list[HumanQuestion[Any]], named: Any
+    question: HumanQuestion[Any], asked: list[HumanQuestion[Any]], named: Any, gateway: str
 ) -> None:
     """I5. A caller that has not answered the question before this one may still see that."""
     ended = [each for each in asked if not _is_open(each)]
     last = max(ended, key=lambda each: each.document["ended_at"], default=None)
-    is_plain = last is None or last.reason.startswith(_REASON)
+    is_plain = last is None or (last.state, last.by) == ("answered", gateway)
     if named != question.id and (named is not None or not is_plain):
         raise errors.InvalidParamsError(
             "this may be an answer to an earlier question; get the task, and copy the metadata "
@@ -279,7 +279,7 @@ class SkillHandler(RequestHandler):
             raise errors.UnsupportedOperationError(
                 f"task {info.id} does not wait for input now; follow it with GetTask"
             )
-        _check_target(question, asked, named)
+        _check_target(question, asked, named, self._mesh.agent)
         await self._mesh.answer_question(question.id, answer, reason=reason)
 
     # ---- tasks

@@ -1,6 +1,6 @@
 """Rolling deploys: a worker leaves a value that it cannot decode to a worker with other code.
 
-Each worker publishes its build, and a digest of its payload's type as a label. The reason of a
+Each worker publishes its build, and a digest of its payload's type as a label. The tag of a
 decline names both, so the task's attempts show which code has already failed to decode it.
 
 Invariants:
@@ -14,12 +14,13 @@ from __future__ import annotations
 import hashlib
 import json
 import math
+import re
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ..bids import BUILD_LABEL, PAYLOAD_LABEL
+from ..bids import PAYLOAD_LABEL
 from ..codec.shapes import Definitions, Shape
 from ..errors import Error, Invalid, NotFound, ValueMismatch
 from ..records import Document
@@ -69,32 +70,35 @@ class Rollout:
         log.warning("the labels of %s leave no room for that of a rolling deploy", self._skill)
         return True
 
-    async def decline(self, task: Task[Any], outcome: Outcome) -> str:
-        """Returns the reason, or "" unless the run has failed to decode and other code may not."""
+    async def decline(self, task: Task[Any], outcome: Outcome) -> Document | None:
+        """Returns the fields of a decline if the run cannot decode, and other code may."""
         if not (self._is_published and _is_undecodable(task, outcome)):  # I2
-            return ""
+            return None
+        fields = {"reason": reason_of(f"{_PREFIX}{self._code}: {outcome.reason}")}
         try:
-            if not await self._has_untried_code(task.id):
-                return ""
+            if not (shown := await self._task_for_other_code(task.id)):
+                return None
+            if any("tag" in each for each in shown["attempts"]):  # a node of 0.4.0 would refuse it
+                fields["tag"] = self._code
         except (Invalid, NotFound):  # no later run would be told either
-            return ""
+            return None
         except Error as error:
             log.warning("cannot list the workers of %s: %s", self._skill, error.message)
-        reason = reason_of(f"{_prefix_of(self._code)}{outcome.reason}")
         log.warning("task %s is left to a worker with other code: %s", task.id, outcome.reason)
-        return reason
+        return fields
 
-    async def _has_untried_code(self, id: str) -> bool:
+    async def _task_for_other_code(self, id: str) -> Document | None:
+        """Returns the task, if a worker whose code has not tried it could take it."""
         if not self._others or time.monotonic() - self._listed_at > LISTING_LASTS:
             self._others, self._listed_at = await self._list_others(), time.monotonic()
         if not (others := self._others):
-            return False
-        shown = await self._session._node.call("GET", path_of("tasks", id))
-        return any(_may_decode(each, shown) for each in others)  # I1
+            return None
+        shown: Document = await self._session._node.call("GET", path_of("tasks", id))
+        return shown if any(_may_decode(each, shown) for each in others) else None  # I1
 
     async def _list_others(self) -> list[_Other]:
         found = [
-            _Other(agent["node"], agent["agent"], _code_of(worker), worker.get("revision") or "")
+            _Other(agent["node"], agent["agent"], _code_of(worker), worker["revision"])
             async for page in self._session._pages("/v1/agents")
             for agent in page["items"]
             if agent["session"] != self._session._session  # its other handler has been replaced
@@ -122,22 +126,24 @@ def _may_decode(other: _Other, task: Document) -> bool:
         is_same_revision = other.revision and other.revision == owner.get("revision")
         if not (is_same_revision and other.agent == owner["agent"]):
             return False  # it would need an acceptance
-    if any(each["reason"].startswith(_prefix_of(other.code)) for each in task["attempts"]):
+    tried = list(filter(_tried_by, task["attempts"]))
+    if other.code in map(_tried_by, tried):
         return False
     # Two processes of one agent can share a node, so a bid does not identify its worker.
     bids = [x for x in task["bids"] if (x["node"], x["agent"]) == (other.node, other.agent)]
     refused = [x for x in bids if x["outcome"] in _REFUSALS]
-    is_by_code = any(each["reason"].startswith(_PREFIX) for each in refused)
+    is_by_code = any(bid["reason"] == each["reason"] for bid in refused for each in tried)
     return is_by_code or not bids or len(refused) < len(bids)
 
 
-def _prefix_of(code: str) -> str:
-    return f"{_PREFIX}{code}: "
+def _tried_by(attempt: Document) -> str:
+    """The code that has failed to decode. With release 0.4.0, only the reason names it."""
+    in_reason = re.match(f"{_PREFIX}(.*?/[0-9a-f]*): ", attempt["reason"])
+    return attempt.get("tag") or (in_reason[1] if in_reason else "")
 
 
 def _code_of(worker: Document) -> str:
-    labels = worker["labels"] or {}
-    return f"{worker.get('build') or labels.get(BUILD_LABEL, '')}/{labels.get(PAYLOAD_LABEL, '')}"
+    return f"{worker['build']}/{(worker['labels'] or {}).get(PAYLOAD_LABEL, '')}"
 
 
 def _digest_of(shapes: list[Shape]) -> str:

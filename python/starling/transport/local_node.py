@@ -24,7 +24,6 @@ from ..named_errors import (
     CommitStalled,
     ConnectionLost,
     DiskStalled,
-    NodeTooOld,
     NodeUnreachable,
     NotReady,
     TooManyConnections,
@@ -122,19 +121,12 @@ class LocalNode:
         self._bind(loop)  # a pool's child calls asyncio.run() once for each job
 
     async def meet(self, patience: float) -> None:
-        """Sees that a supported node is there, or comes within its `patience`."""
+        """Sees that a node is there, or comes within its `patience`."""
         timeout, self.timeout = self.timeout, patience
         try:
-            status = await self.call("GET", "/v1/status", waits=timeout)
+            await self.call("GET", "/v1/status", waits=timeout)
         finally:
             self.timeout = timeout
-        if "stalled_members" not in status:  # a status has no version, but this came with 0.3.0
-            raise NodeTooOld(
-                f"the node at {self.address} runs Starling 0.2.0 or earlier, and this client "
-                "needs 0.3.0 or later",
-                "upgrade the node, or use a client of the node's release",
-                code="E235",
-            )
 
     async def call(
         self,

@@ -221,8 +221,7 @@ def _inputs_of(
             try:
                 shape = shape_of(annotation)
             except TypeError as error:
-                what, _, hint = str(error).rpartition(": ")
-                raise Invalid(f"{name_of(handler)}({parameter.name}): {what}", hint) from error
+                raise Invalid(f"{name_of(handler)}({parameter.name}): {error}") from error
         found.append((parameter, is_carrier, shape))
     return found
 

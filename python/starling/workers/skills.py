@@ -27,7 +27,7 @@ from ..deploys.rolling import Rollout
 from ..deploys.takeover import look_for_tasks
 from ..errors import Decline, Error, Invalid, error_of
 from ..limit_records import ReservationUnreachable
-from ..named_errors import FinishUnknown, MethodNotAllowed, UpgradeNeeded
+from ..named_errors import FinishUnknown
 from ..records import Document
 from ..steps import step_pools
 from ..steps.attempts import SUSPENDED, Attempt
@@ -56,7 +56,6 @@ NO_RUN_LIMIT = 30 * 86400.0  # seconds; the node sends this for a task without o
 START_WITHIN = 1.0  # seconds of its run limit, and at most 5%, that a task may wait for a slot
 HUNG_AFTER_MS = 2000  # until a task comes again whose earlier run hangs here
 ESCAPED_MAX = 1000
-UPGRADE_LOOK = 1.0  # seconds between two requests to serve in a mesh that is not upgraded yet
 REPORT_WITHIN = 0.5  # seconds of its run limit that a failed run keeps for its report
 UNREACHABLE_AFTER_MS = 2000  # until a task tries again to reach its reservation
 
@@ -93,7 +92,6 @@ class Skill(Serving):
             slots=slots,
             agent=session.agent,
             session=self._session,
-            exact=True,
             grace_ms=max(1, round(1000 * min(self._grace, AFTER_MAX))),
             labels=self._rollout.published_with(bidding.labels),
             schema=_schema_of(name, handler),
@@ -170,18 +168,12 @@ class Skill(Serving):
         super()._give_up(run)
 
     async def _read(self) -> None:
-        was_told = False
         try:
             while True:
                 try:
                     return await self._read_events()
                 except Error as error:
-                    if _lacks_builds(error):
-                        if not was_told:
-                            log.warning("%s waits until all nodes are upgraded to 0.4", self.name)
-                        was_told = True
-                        await asyncio.sleep(UPGRADE_LOOK)
-                    elif isinstance(error, Invalid) and self._rollout.gives_way(error):
+                    if isinstance(error, Invalid) and self._rollout.gives_way(error):
                         self._fields["labels"] = self._bidding.labels
                     elif _may_be_of_schema(error) and self._fields.pop("schema", None):
                         log.warning(_SCHEMA_TOO_LARGE, self._skill)
@@ -361,9 +353,9 @@ class Skill(Serving):
         return fields | {"escaped": names[:ESCAPED_MAX]}
 
     async def _unless_undecodable(self, run: Run, outcome: Outcome, report: Report) -> Report:
-        if report[0] == "fail" and (why := await self._rollout.decline(run.item, outcome)):
+        if report[0] == "fail" and (fields := await self._rollout.decline(run.item, outcome)):
             run.stop("declined")  # so no choice says that the recorded result is unfit
-            return "decline", {"reason": why}
+            return "decline", fields
         return report
 
     def _warn_of_fallbacks(self, run: Run) -> None:
@@ -477,8 +469,3 @@ def _start_within(task: Task) -> float:
 def _version_of(task: Task) -> tuple[str, int]:
     """A result is of no use once the task's check has rejected it, or another one."""
     return task.id, len(task.document.get("feedback", ()))
-
-
-def _lacks_builds(refusal: Error) -> bool:
-    """A node of release 0.3 takes only a GET."""
-    return isinstance(refusal, MethodNotAllowed | UpgradeNeeded)

@@ -35,4 +35,5 @@ def test_the_field_survives_pickling() -> None:
 
 def test_a_message_uses_the_name_of_the_python_argument() -> None:
     error = error_of(400, malformed("max_attempts must be from 1 to 9", field="max_attempts"))
-    assert (error.message, error.field) == ("attempts must be from 1 to 9", "max_attempts")
+    assert error.message == "invalid argument attempts: max_attempts must be from 1 to 9"
+    assert error.field == "max_attempts"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import json
+import re
 import subprocess
 import time
 from collections.abc import Iterator
@@ -197,7 +198,7 @@ def test_a_file_with_a_malformed_line_changes_nothing(
 ) -> None:
     (tmp_path / "keys").write_bytes(lines({"key": "bad/a", "value": 1}) + b"\r\n" + line)
     error = refusal(target, "import", str(tmp_path / "keys"))
-    assert "line 3: " in error["message"]
+    assert re.findall(r"line (\d+)[:,] ", error["message"]) == ["3"]
     assert cause in error["message"]
     assert (error["changed"], values(target, "bad/")) == ("no", [])
 
@@ -219,7 +220,7 @@ def test_files_of_other_editors_are_read(
 def test_another_encoding_is_refused_with_iconv(target: PrivateMesh, encoding: str) -> None:
     error = refusal(target, "import", given='{"key": "wide/é", "value": 1}\n'.encode(encoding))
     assert (error["name"], error["changed"], values(target, "wide/")) == ("text_not_utf8", "no", [])
-    assert "standard input, line 1: column " in error["message"]
+    assert "standard input: line 1, column " in error["message"]
     assert "iconv" in error["hint"]
 
 

@@ -9,6 +9,7 @@ import pytest
 from conftest import PATIENCE
 
 import starling
+from starling.deploys import rolling
 from starling.testing import PrivateMesh
 
 
@@ -70,6 +71,27 @@ async def test_a_payload_that_no_worker_can_take_is_dead_lettered(
         with pytest.raises(starling.DeadLettered, match="kind"):
             await first.offer(skill, {"kind": "gif"}, id=skill, require=require, prefer="cheapest")
         assert outcomes_of(await first.task(skill)).count("declined") == (other == "other code")
+        await first.drop_dead_letter(skill)
+
+
+@pytest.mark.parametrize("named_in", ["tag", "reason"])
+async def test_code_that_has_declined_is_known_by_the_tag_or_by_the_reason_of_0_4(
+    dev: PrivateMesh, monkeypatch: pytest.MonkeyPatch, named_in: str
+) -> None:
+    decline = rolling.Rollout.decline
+
+    async def decline_with_one_field(*arguments: Any) -> Any:
+        fields = await decline(*arguments)
+        return fields and {"reason": "other words", named_in: fields[named_in]}
+
+    monkeypatch.setattr(rolling.Rollout, "decline", decline_with_one_field)
+    skill = f"rolling-{secrets.token_hex(4)}"
+    async with dev.connect("a", timeout=PATIENCE) as first, dev.connect("b") as second:
+        await serve(first, skill, old_payload, 1)
+        await serve(second, skill, new_payload, 2)
+        with pytest.raises(starling.DeadLettered, match="kind"):
+            await first.offer(skill, {"kind": "gif"}, id=skill, prefer="cheapest")
+        assert outcomes_of(await first.task(skill)) == ["declined", "failed"]
         await first.drop_dead_letter(skill)
 
 

@@ -278,10 +278,10 @@ def test_wrong_argument_is_named_as_the_caller_wrote_it() -> None:
             ("'wehn'", lambda: mesh.patch("k", {}, wehn=".a")),
             ("needs the policy as a dict, but got 'file'", lambda: mesh.check_policy("file")),
             ("needs the policy as a dict", lambda: mesh.apply_policy("file")),
-            ("^since must be", lambda: next(mesh.events(since="soon"))),
-            ("^since must be", lambda: mesh.reset_group("g", "soon")),
-            ("^when must be", lambda: mesh.patch("k", {}, when=5)),
-            ("^if_version must be", lambda: mesh.register_cas("r", 1, if_version="x")),
+            ("^invalid argument since: ", lambda: next(mesh.events(since="soon"))),
+            ("^invalid argument since: ", lambda: mesh.reset_group("g", "soon")),
+            ("^invalid argument when: ", lambda: mesh.patch("k", {}, when=5)),
+            ("^invalid argument if_version: ", lambda: mesh.register_cas("r", 1, if_version="x")),
         ]:
             with pytest.raises((TypeError, starling.Invalid), match=words):
                 call()
