@@ -28,7 +28,6 @@ import { pathOf, queryOf } from "./values.js";
  *
  * An idle connection does not keep the process alive.
  *
- * @throws NodeTooOld if the node runs a release before 0.3.0.
  */
 export async function connect(name = "", options: ConnectOptions = {}): Promise<Mesh> {
   checkOptions("connect", options, CONNECT_OPTIONS);

@@ -1,13 +1,8 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:http";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { z } from "zod";
 import {
-  Conflict, connect, Invalid, KeyMissing, type Mesh, NodeTooOld, NodeUnreachable, NotFound,
+  Conflict, connect, Invalid, KeyMissing, type Mesh, NodeUnreachable, NotFound,
   NumberInexact, Reject, Retry, TimedOut, ValueMismatch,
 } from "../src/index.js";
 import { agentAt, gate } from "./harness.js";
@@ -278,25 +273,4 @@ test("what the package lacks is refused by name", async (t) => {
   await assert.rejects(mesh.set("x", 1, { ttl: "soon" }), names("ttl"));
   const node = `unix:${nodes.folder}/none.sock`;
   await assert.rejects(connect("ann", { node, timeout: 50 }), NodeUnreachable);
-});
-
-test("a node from before release 0.3.0 is refused after one request", async (context) => {
-  const folder = mkdtempSync(join(tmpdir(), "sl"));
-  const [node, body] = [join(folder, "node.sock"), '{"ready":true,"voters_awaited":[]}'];
-  const asked: unknown[] = [];
-  const server = createServer((request, response) => {
-    asked.push(request.url);
-    response.writeHead(200, { "Content-Type": "application/json", "Content-Length": body.length });
-    response.end(body);
-  });
-  context.after(() => {
-    server.close().closeAllConnections();
-    rmSync(folder, { recursive: true });
-  });
-  await once(server.listen(node), "listening");
-  await assert.rejects(connect("ann", { node }), NodeTooOld);
-  const agent = agentAt(context, node);
-  agent.skill("upper", () => "A");
-  await assert.rejects(agent.run(), { code: "node_too_old", message: /0\.2\.0.*0\.3\.0/ });
-  assert.deepEqual([asked, agent.lines], [["/v1/status", "/v1/status"], []]);
 });

@@ -223,5 +223,8 @@ test("a payload that fails the old schema is left to a worker with the new one",
   now.skill("rolled", { input: z.string(), bid: { cost: 2 } }, () => "new");
   await Promise.all([old.start(), now.start()]);
   assert.equal(await mesh.offer("rolled", "text", { prefer: "cheapest", id: "rolled" }), "new");
-  assert.match((await mesh.task("rolled")).attempts[0]?.reason ?? "", /^undecodable in build/);
+  const [declined] = (await mesh.task("rolled")).attempts;
+  // Workers of 0.4.0 find the code in the reason.
+  assert.match(declined?.tag ?? "", /^\w+\/[0-9a-f]{8}$/);
+  assert.ok(declined?.reason.startsWith(`undecodable in build ${declined.tag}: `));
 });

@@ -1,7 +1,7 @@
 // An agent at its node. It gives each request its cause, and the context of the enclosing step.
 
-import { Invalid, NodeTooOld } from "../errors.js";
-import type { Routes, Status, Written } from "../generated/routes.js";
+import { Invalid } from "../errors.js";
+import type { Routes, Written } from "../generated/routes.js";
 import { shared } from "../host.js";
 import { type Abortable, type Duration, type Fields, milliseconds } from "../options.js";
 import { causeHeader, type Scope, scopes, traceOf } from "../scope.js";
@@ -64,13 +64,9 @@ export class Session {
     this.transport = new Transport(options, timeout, log);
   }
 
-  /** Throws unless a supported node responds. */
+  /** Throws unless a node responds. */
   async meet(): Promise<void> {
-    // A status has no version, but this member came with 0.3.0.
-    if ((await this.call<Partial<Status>>("GET", "/v1/status")).stalled_members) return;
-    const message = `the node at ${this.transport.address} runs Starling 0.2.0 or earlier, ` +
-      "and this client needs 0.3.0 or later";
-    throw new NodeTooOld(message, { hint: "upgrade the node" });
+    await this.call("GET", "/v1/status");
   }
 
   get isInStep(): boolean {

@@ -119,9 +119,6 @@ export class CopiesMissing extends Unknown {}
 /** A C++ coroutine was cancelled before it ended. */
 export class CoroutineCancelled extends Failed {}
 
-/** A counter cannot be deleted until the upgrade of the mesh is finished. */
-export class CounterNotDeletable extends Invalid {}
-
 /** The counter would overflow a 64-bit integer. */
 export class CounterOverflow extends Invalid {}
 
@@ -293,7 +290,7 @@ export class NodeStalled extends Failed {}
 /** This node shut down because its mesh knows a newer process with the same node key. */
 export class NodeSuperseded extends Failed {}
 
-/** The node runs a release that is older than those that this client supports. */
+/** A client of release 0.4.0 has met a node that is older than those that it supports. */
 export class NodeTooOld extends Failed {}
 
 /** No node is listening on the socket, or at any address of the connection string. */
@@ -520,7 +517,7 @@ export class TooManyConnections extends Overloaded {}
 /** The write requests more replicas than a mesh can have. */
 export class TooManyCopies extends Invalid {}
 
-/** A set this large cannot be deleted until the upgrade of the mesh is finished. */
+/** The key has more concurrent values than one write can replace. */
 export class TooManyElements extends Invalid {}
 
 /** A batch has more than 256 operations. */
@@ -662,7 +659,6 @@ export const errorClasses: Readonly<Record<string, typeof StarlingError>> = {
   contract_missing: ContractMissing,
   copies_missing: CopiesMissing,
   coroutine_cancelled: CoroutineCancelled,
-  counter_not_deletable: CounterNotDeletable,
   counter_overflow: CounterOverflow,
   cursor_invalid: CursorInvalid,
   dead_lettered: DeadLettered,

@@ -318,6 +318,8 @@ export type Attempt = {
   outcome: string;
   /** The reason for the outcome. */
   reason: string;
+  /** The `tag` of its decline. It is not stored until an upgrade from 0.4.0 is finished. */
+  tag?: string;
   /** How long it took. */
   took_ms: number;
   /** The agent that won the attempt. */
@@ -3507,6 +3509,8 @@ export type Status = {
   unreached: boolean;
   /** The number of voters whose seat is vacant. */
   vacant_seats: number;
+  /** The node's release, such as `0.5.0`. A node of 0.4.0 omits it. */
+  version?: string;
   /** The node is a voter. */
   voter: boolean;
   /** The number of voters, including those whose seat is vacant. */
@@ -6132,7 +6136,7 @@ export interface Routes {
       changed?: string;
       /** its steps may run again, so other builds can start a task afresh */
       repeatable?: boolean;
-      /** fail with upgrade_needed while the mesh cannot give tasks an owner */
+      /** workers of release 0.4.0 send this; it always holds */
       exact?: boolean;
       /** what the skills do, for people and models */
       description?: string;
@@ -6173,7 +6177,7 @@ export interface Routes {
       changed?: Record<string, unknown>;
       /** what the skills do, for people and models */
       description?: string;
-      /** fail with upgrade_needed while the mesh cannot give tasks an owner */
+      /** workers of release 0.4.0 send this; it always holds */
       exact?: boolean;
       /** how long dependents wait for a stopped handler to report; default 30 s */
       grace_ms?: number;
@@ -6794,6 +6798,8 @@ export interface Routes {
       reason?: string;
       /** with choices: the run has replayed a call or read `saved` */
       replayed?: boolean;
+      /** a string for other workers to compare; the attempt keeps its first 256 bytes */
+      tag?: string;
     };
     response: Report;
   };
@@ -6841,8 +6847,6 @@ export interface Routes {
     body: {
       /** the run's unacknowledged choices, at most 1,000; only if the assignment has `replay` */
       choices?: Record<string, unknown>[];
-      /** only workers of release 0.3.0 send this, and the node discards it */
-      diverged?: Record<string, unknown>;
       /** the epoch from the task's assignment */
       epoch: string;
       /** with choices: the run has replayed a call or read `saved` */
@@ -6972,8 +6976,6 @@ export interface Routes {
     body: {
       /** the run's unacknowledged choices, at most 1,000; only if the assignment has `replay` */
       choices?: Record<string, unknown>[];
-      /** only workers of release 0.3.0 send this, and the node discards it */
-      diverged?: Record<string, unknown>;
       /** the epoch from the task's assignment */
       epoch: string;
       /** the open waits; with choices and no wait at all, the task runs again at once */

@@ -8,8 +8,8 @@ import type { Session } from "../client/session.js";
 import { Build, type Remedy } from "../deploys/build.js";
 import { type Code, rolloutDecline } from "../deploys/rollout.js";
 import {
-  cut, Decline, FinishUnknown, Invalid, isPassing, isSignal, MethodNotAllowed, reasonOf, Reject,
-  Retry, StarlingError, UpgradeNeeded,
+  cut, Decline, FinishUnknown, Invalid, isPassing, isSignal, reasonOf, Reject, Retry,
+  StarlingError,
 } from "../errors.js";
 import type * as api from "../generated/routes.js";
 import { performance } from "../host.js";
@@ -24,7 +24,6 @@ import type { ErrorClasses } from "../steps/stored_errors.js";
 import { SUSPEND_AFTER } from "../steps/suspension.js";
 import { watchTimers } from "../steps/timers.js";
 import { Task } from "../task.js";
-import { pause } from "../timing.js";
 import { decode, digestOf, encode, isPlain, pathOf, queryOf } from "../values.js";
 import { jsonSchemaOf } from "./json_schema.js";
 import { inputOf, Serving, stackOf, UnfitInput } from "./serving.js";
@@ -36,7 +35,6 @@ const NO_RUN_LIMIT = 30 * 86_400_000; // the node sends this for a task without 
 const START_WITHIN = 1000; // of its run limit, and at most 5%, that a task may wait for a slot
 const REPORT_WITHIN = 500; // of its run limit that a failed run keeps for its report
 const ESCAPED_MAX = 1000;
-const UPGRADE_LOOK = 500;
 const UNREPORTED: Partial<Record<Report["action"], string>> = {
   finish: "the result cannot be stored", suspend: "it cannot be suspended",
 };
@@ -110,7 +108,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     const schema = jsonSchemaOf(options.input);
     const labels = { ...options.labels, starling_payload: digestOf(schema ?? "", 8) };
     super(`skill ${skill}`, session, "/v1/serve", "opened", {
-      ...identity, exact: true, ...fields, slots, session: session.id, grace_ms: Math.max(1, grace),
+      ...identity, ...fields, slots, session: session.id, grace_ms: Math.max(1, grace),
       labels, schema, ...(typeof bid === "function" ? { bidder: true } : { bid }),
     });
     if (encode(schema ?? null).length > SCHEMA_MAX) this.#dropSchema();
@@ -129,9 +127,9 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     return super.isIdle && !this.#worker.leftRunning.some((isRunning) => isRunning());
   }
 
-  /** It waits for a mesh that is still being upgraded, and then names the stranded tasks. */
+  /** Once it is ready, it names the stranded tasks. */
   override async serve(onReady: () => void): Promise<void> {
-    for (let hasSaid = false; !this.isClosed; await pause(UPGRADE_LOOK)) {
+    while (!this.isClosed) {
       try {
         return await super.serve(() => {
           onReady();
@@ -141,11 +139,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
         // A node cannot decode a request whose schema has too many levels.
         const isOfSchema = error instanceof StarlingError &&
           (error.field === "schema" || error.code === "call_malformed");
-        if (isOfSchema && this.#dropSchema()) continue;
-        const isOld = error instanceof MethodNotAllowed; // a node of 0.3.0 takes only a GET
-        if (!isOld && !(error instanceof UpgradeNeeded)) throw error;
-        if (!hasSaid) this.log("it waits for the mesh's upgrade; see `starling upgrade`");
-        hasSaid = true;
+        if (!isOfSchema || !this.#dropSchema()) throw error;
       }
     }
   }
@@ -291,9 +285,9 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
       return { action: "decline", fields: error.final ? { reason, final: true } : { reason } };
     }
     if (error instanceof UnfitInput) {
-      const why = await rolloutDecline(this.session, attempt.assignment, this.#code, reason)
-        .catch((cause: unknown) => (isPassing(cause) ? reason : undefined));
-      if (why) return { action: "decline", fields: { reason: why } };
+      const fields = await rolloutDecline(this.session, attempt.assignment, this.#code, reason)
+        .catch((cause: unknown) => (isPassing(cause) ? { reason } : undefined));
+      if (fields) return { action: "decline", fields };
     }
     const traceback = stackOf(error);
     if (!isSignal(error)) {
