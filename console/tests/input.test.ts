@@ -105,32 +105,11 @@ async function checkErrors({ mesh, check }: Group, tab: Tab): Promise<void> {
   });
 }
 
-async function checkOldNode({ mesh, check }: Group, tab: Tab): Promise<void> {
-  await check("a node that is older than a screen is called too old", async () => {
-    const status = await mesh.ask<Api.UpgradeStatus>("GET /v1/upgrade");
-    const items = status.items.map((each) => ({ ...each, max_level: 15 }));
-    await tab.page.route("**/v1/upgrade", (route) => route.fulfill({ json: { ...status, items } }));
-    for (const [screen, field] of Object.entries({ events: "newest", inbox: "by_deadline" })) {
-      const json = { name: "query_malformed", message: "?", hint: "", changed: "no", field };
-      const hasField = (url: URL) => url.searchParams.has(field);
-      await tab.page.route(hasField, (route) => route.fulfill({ status: 400, json }));
-      await tab.go(screen, { view: "all" });
-      await tab.reads(/dev-\d is too old/);
-      await tab.page.unroute(hasField);
-    }
-    await tab.page.unroute("**/v1/upgrade");
-    await tab.go("overview");
-    await tab.shows("Overview");
-    tab.faults.splice(0);
-  });
-}
-
 group("input", async (context) => {
   const tab = await context.open(context.mesh.link, ZONE);
   await tab.shows("Overview");
   await checkAnswers(context, tab);
   await checkReset(context, tab);
   await checkErrors(context, tab);
-  await checkOldNode(context, tab);
   await checkConflicts(context, tab);
 });

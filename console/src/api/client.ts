@@ -5,10 +5,7 @@ import { member, parseJson, printJson } from "./json";
 import { underPrefix } from "./prefix";
 import { saveSession, session } from "./session";
 
-export type Failure = Pick<
-  Api.Error,
-  "name" | "message" | "hint" | "changed" | "current" | "field"
->;
+export type Failure = Pick<Api.Error, "name" | "message" | "hint" | "changed" | "current">;
 export type Query = Record<string, string | number | boolean | null | undefined>;
 
 const TIMEOUT_MS = 20_000;
@@ -44,16 +41,14 @@ export function failureOf(error: unknown): Failure {
   };
 }
 
-/** The node counts lines and columns in the request's body, which the person has not seen. */
-function withoutPosition(failure: Failure): Failure {
-  if (![NOT_JSON.name, "number_inexact"].includes(failure.name)) return failure;
-  const message = failure.message.replace(/line \d+, column \d+: /, "");
-  return {
-    ...failure,
-    message,
-    hint: failure.name === NOT_JSON.name ? "correct the value" : failure.hint,
-  };
-}
+// The node's messages count lines and columns in the request's body, which the person has not seen.
+const WITHOUT_POSITION: Record<string, Partial<Failure>> = {
+  json_malformed: {
+    message: "the value has a duplicate key, an invalid character or too many levels",
+    hint: "correct the value",
+  },
+  number_inexact: { message: "the value has a number that cannot be stored exactly" },
+};
 
 /** Appends the parameters that have a value. */
 export function withQuery(path: string, query: Query): string {
@@ -97,7 +92,7 @@ export async function request<T>(
     const response = await authorizedFetch(path, { method, signal, body: body && printJson(body) });
     const answer = parseJson(await response.text());
     if (response.ok) return answer as T;
-    if (isFailure(answer)) failure = withoutPosition(answer);
+    if (isFailure(answer)) failure = { ...answer, ...WITHOUT_POSITION[answer.name] };
   } catch {
     // The connection ended before the response was complete.
   }

@@ -43,6 +43,7 @@ function OwnStatus() {
           <div className="body">
             <Strip
               rows={[
+                ["Version", node.version ?? false],
                 ["Links", count(node.links)],
                 ["Through others", node.routed_links > 0 && count(node.routed_links)],
                 ["Voters available", `${node.voters_available} of ${node.voters}`],

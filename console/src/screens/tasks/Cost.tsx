@@ -145,7 +145,7 @@ export function Cost({ task }: { task: Api.Task }) {
   const restMs = hasEnded(task) ? 15_000 : 3000;
   const { data: cost, failure } = useResource<Api.TaskCost>(path, "tasks", { restMs });
   if (!cost) {
-    if (!failure || failure.name === "upgrade_needed") return null;
+    if (!failure) return null;
     return <Card title="Cost" note={`The cost is not known: ${failure.message}`} />;
   }
   const { tasks, tree, models, limits, agents } = cost;

@@ -93,8 +93,8 @@ const CAUSES: Record<NonNullable<Api.Task["cause"]>, string> = {
   attempts: "the last attempt failed: ",
   failed: "the worker rejected it: ",
   deadline: "its deadline passed: ",
-  dependency: "its predecessor ",
-  check: "its check ",
+  dependency: "a predecessor did not succeed: ",
+  check: "its check did not finish: ",
   rejected: "the check rejected its last result: ",
   lost: "",
   poison: "",
@@ -102,9 +102,9 @@ const CAUSES: Record<NonNullable<Api.Task["cause"]>, string> = {
 };
 
 export function deadReason({ cause, why }: Api.Task): string {
-  const prefix = cause === "dependency" || cause === "check" ? `${cause}: task ` : `${cause}: `;
-  const text = cause ? CAUSES[cause] + why.slice(prefix.length) : why;
-  return text.replace(/\b(predecessor|check|task) ([0-9a-f]{8})[0-9a-f]{24}\b/g, "$1 $2");
+  const text = cause ? CAUSES[cause] + why.slice(`${cause}: `.length) : why;
+  const namesTasks = cause === "dependency" || cause === "check" || cause === "deadlock";
+  return namesTasks ? text.replace(/\w+/g, shortId) : text;
 }
 
 export function isWaiting(task: Api.Task): boolean {
