@@ -102,7 +102,7 @@ class StreamEnded(Failed):
 
 
 class NodeTooOld(Failed):
-    """The node runs a release that is older than those that this client supports."""
+    """A client of release 0.4.0 has met a node that is older than those that it supports."""
 
 
 class ServerUntrusted(Invalid):
@@ -137,10 +137,6 @@ class TypeMismatch(Invalid):
     """The key has a different type, or its type does not support this operation."""
 
 
-class CounterNotDeletable(Invalid):
-    """A counter cannot be deleted until the upgrade of the mesh is finished."""
-
-
 class CounterOverflow(Invalid):
     """The counter would overflow a 64-bit integer."""
 
@@ -158,7 +154,7 @@ class TooManyOperations(Invalid):
 
 
 class TooManyElements(Invalid):
-    """A set this large cannot be deleted until the upgrade of the mesh is finished."""
+    """The key has more concurrent values than one write can replace."""
 
 
 class BatchTooLarge(Invalid):

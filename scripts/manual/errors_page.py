@@ -11,8 +11,8 @@ reports whether the request took effect: `changed` is `no`, `yes` or `unknown`. 
 
 FIELD = """An error about one field of a request names it in `field`: a member of the JSON document,
 of the Python exception and of `Error` in C++. A nested field has a path, such as `task.skill`. For
-other errors, and from nodes of release 0.2.0 or earlier, the document has no such member. Branch on
-`name` and `field`, because the wording of `message` and `hint` may change."""
+other errors, the document has no such member. Branch on `name` and `field`, because the wording of
+`message` and `hint` may change."""
 
 
 def render(program: Program) -> str:
