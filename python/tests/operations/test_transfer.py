@@ -271,7 +271,7 @@ def test_existing_chooses_among_the_lines_of_a_key(
 
 def test_a_pipe_with_a_malformed_line_changes_nothing(target: PrivateMesh) -> None:
     error = refusal(target, "import", given=lines({"key": "piped/a", "value": 1}) + b"{")
-    assert "line 2: " in error["message"]
+    assert "line 2, column 2: " in error["message"]
     assert (error["changed"], values(target, "piped/")) == ("no", [])
 
 
