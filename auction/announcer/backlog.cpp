@@ -191,6 +191,9 @@ void Backlog::on_tick(BootTime now, bool may_move, Effects& out) {
     while (const auto task = deadlines_.take_due(now)) read(*task);
     if (!stubs_.empty() && now >= sweep_at_) {
         sweep_at_ = now + backlog_sweep_period;
+        // A stalled peer stretches the timeout for a while. A lost read must not keep that one.
+        for (const auto& [request, reading] : reads_)
+            read_timers_.bring_forward(request, now + timing_.answer_within);
         lines_.retry();
         check_awaited(now, out);
         move_homeless(now, may_move);

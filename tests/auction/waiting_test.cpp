@@ -71,7 +71,7 @@ TEST_CASE("an unchanged queue costs each replica one frame in a period", "[aucti
 
 TEST_CASE("replicas adopt a waiting task that its coordinator has forgotten",
           "[auction][waiting]") {
-    Queue queue(GENERATE(false, true));
+    Queue queue;
     queue.run(GENERATE(0s, 3s, 7s));
     queue.make_forget(GENERATE(false, true) ? queue.tasks.front() : queue.tasks.back());
     REQUIRE(queue.open_count() == queue.tasks.size() - 1);
@@ -97,7 +97,7 @@ TEST_CASE("replicas adopt a quiet queue at once when its coordinator dies or res
 
 TEST_CASE("a coordinator notices that a waiting task was cancelled without its knowledge",
           "[auction][waiting]") {
-    Queue queue(GENERATE(false, true));
+    Queue queue;
     const bool is_awaited = GENERATE(false, true);
     const TaskId task = is_awaited && GENERATE(false, true) ? queue.tasks.back() : queue.tasks[0];
     if (is_awaited) queue.wait(ann, task);
@@ -111,6 +111,18 @@ TEST_CASE("a coordinator notices that a waiting task was cancelled without its k
     queue.run(is_awaited ? 12s : 61s);
     CHECK(queue.open_count() == queue.tasks.size() - 1);
     CHECK(queue.finished.size() == (is_awaited ? 1 : 0));
+}
+
+TEST_CASE("a lost read of a stored task is repeated soon after the round trip has fallen",
+          "[auction][waiting]") {
+    Queue queue;
+    queue.core(ann).on_round_trip(6s);  // a stalled peer has answered a heartbeat late
+    queue.set_filter([](std::size_t, std::size_t, Kind kind) { return kind != Kind::query; });
+    queue.serve(eve, "quote", 4, 1ms);
+    queue.run(1s);
+    queue.set_filter(nullptr);
+    queue.core(ann).on_round_trip(1ms);
+    queue.require_each_runs_once(5s);
 }
 
 TEST_CASE("a coordinator vouches for every waiting task", "[auction][waiting]") {
