@@ -22,7 +22,7 @@ namespace {
 
 // NOLINTBEGIN(misc-no-recursion): as deep as the value
 
-// Prints a canonical list or map on one line. It gathers brackets, integers and short plain strings
+// Prints a canonical list or map on one line. It gathers brackets, numbers and short plain strings
 // in a buffer, because appending each to the text takes longer than making it. JsonWriter gets all
 // other scalars.
 class EncodedPrinter {
@@ -81,6 +81,11 @@ private:
         if (item.shape == Shape::list || item.shape == Shape::map) return container(item, out);
         if (item.shape == Shape::uint || item.shape == Shape::sint)
             return std::to_chars(out, out + digits_max, static_cast<std::int64_t>(item.number)).ptr;
+        if (item.shape == Shape::nil) return literal("null", out);
+        if (item.shape == Shape::boolean) return literal(item.number != 0 ? "true" : "false", out);
+        const auto real = std::bit_cast<double>(item.number);
+        if (item.shape == Shape::real && std::isfinite(real))
+            return nlohmann::detail::to_chars(out, out + buffered_string_max, real);
         const bool is_text = item.shape == Shape::text;
         if (char* end = is_text ? plain_string(starling::text_of(item.contents), out) : nullptr)
             return end;
@@ -88,6 +93,10 @@ private:
         is_text ? append_json_string(text_, starling::text_of(item.contents))
                 : append_json(text_, scalar_value(item));
         return out;
+    }
+
+    static char* literal(std::string_view name, char* out) {
+        return std::ranges::copy(name, out).out;
     }
 
     // Copies whole words, so the last one includes bytes of `rest_`, which follows the string.
