@@ -353,7 +353,7 @@ def steps(ask):
 
 def costs(ask):
     ask("POST /v1/limits/{limit}", "tokens", amount=100)
-    worker = ask.stream("POST /v1/serve", skill=["answer"])
+    worker = ask.stream("POST /v1/serve", skill=["answer"], exact=True)  # as workers of 0.4.0
     task = ask("POST /v1/tasks", skill="answer", key="costly")["id"]
     run = {"epoch": worker("task")["epoch"]}
     assert ask("POST /v1/tasks/{task}/usage", task, **run, model=TEXT, input_tokens=7)["counts"]

@@ -122,6 +122,7 @@ void read_worker_fields(Fields& in, ServeOptions& options) {
     options.description = in.text("description");
     options.build = in.text("build");
     options.revision = in.text("revision");
+    static_cast<void>(in.flag("exact"));  // an unread field would be refused
     options.repeatable = in.flag("repeatable");
     const Value changed = object_field(in, "changed");
     if (const auto* entries = changed.as<Value::Map>()) {
