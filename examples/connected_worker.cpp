@@ -30,7 +30,6 @@ int main() {
         std::cerr << ended.error().name << ": " << ended.error().message << "\n";
         if (ended.error().code == starling::ErrorCode::invalid) return 1;
         if (ended.error().name == "version_mismatch") return 1;
-        if (ended.error().name == "node_too_old") return 1;
         std::this_thread::sleep_for(std::chrono::milliseconds(500));
     }
 }
