@@ -50,7 +50,8 @@ std::vector<NodeId> Backlog::custodians_of(const TaskId& task) const {
 void Backlog::ask(std::uint64_t request, BootTime now, Effects& out) {
     Read& reading = reads_.at(request);
     if (!rows_.contains(reading.task)) return static_cast<void>(reads_.erase(request));
-    read_timers_.set(request, now + timing_.answer_within);
+    // One stalled peer stretches the timeout to 48 s. Asking sooner is safe: a late answer counts.
+    read_timers_.set(request, now + std::min(timing_.answer_within, timing_.resend_cap));
     const std::vector<NodeId> nodes = custodians_of(reading.task);
     for (std::size_t left = nodes.size(); left > 0; --left) {
         const NodeId& node = nodes[reading.asked++ % nodes.size()];
@@ -191,9 +192,6 @@ void Backlog::on_tick(BootTime now, bool may_move, Effects& out) {
     while (const auto task = deadlines_.take_due(now)) read(*task);
     if (!stubs_.empty() && now >= sweep_at_) {
         sweep_at_ = now + backlog_sweep_period;
-        // A stalled peer stretches the timeout for a while. A lost read must not keep that one.
-        for (const auto& [request, reading] : reads_)
-            read_timers_.bring_forward(request, now + timing_.answer_within);
         lines_.retry();
         check_awaited(now, out);
         move_homeless(now, may_move);

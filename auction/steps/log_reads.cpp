@@ -72,7 +72,8 @@ void LogReads::ask(std::uint64_t number, BootTime now, Effects& out) {
     const std::uint32_t last = std::min(wish.last, read.next() + segments_per_page - 1);
     out.send(sources[read.source % sources.size()],
              LogWanted{number, wish.task, read.next(), last, stores});
-    timers_.set(number, now + timing_.answer_within);
+    // One stalled peer stretches the timeout to 48 s. Asking sooner is safe: a late page counts.
+    timers_.set(number, now + std::min(timing_.answer_within, timing_.resend_cap));
 }
 
 // The voters may be about to store the segment, so each round of them is followed by a rest.

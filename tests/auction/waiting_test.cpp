@@ -113,7 +113,7 @@ TEST_CASE("a coordinator notices that a waiting task was cancelled without its k
     CHECK(queue.finished.size() == (is_awaited ? 1 : 0));
 }
 
-TEST_CASE("a lost read of a stored task is repeated soon after the round trip has fallen",
+TEST_CASE("a lost read of a stored task is repeated soon, however far a peer seems",
           "[auction][waiting]") {
     Queue queue;
     queue.core(ann).on_round_trip(6s);  // a stalled peer has answered a heartbeat late
@@ -121,8 +121,7 @@ TEST_CASE("a lost read of a stored task is repeated soon after the round trip ha
     queue.serve(eve, "quote", 4, 1ms);
     queue.run(1s);
     queue.set_filter(nullptr);
-    queue.core(ann).on_round_trip(1ms);
-    queue.require_each_runs_once(5s);
+    queue.require_each_runs_once(7s);
 }
 
 TEST_CASE("a coordinator vouches for every waiting task", "[auction][waiting]") {
