@@ -4,6 +4,7 @@
 #include "crdt/field_stamps.hpp"
 #include "features/ladder/calls.hpp"
 #include "node/calls/state.hpp"
+#include "node/kit/public_values.hpp"
 #include "node/policy/conflicts.hpp"
 #include "node/policy/field_join.hpp"
 #include "tests/node/calling_village.hpp"
