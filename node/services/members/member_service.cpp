@@ -132,7 +132,7 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
     }
     answer.id = gossip_.id().hex();
     answer.name = facts.name;
-    answer.version = version();
+    answer.version = STARLING_VERSION_TEXT;
     answer.mesh = genesis_.mesh_id().hex();
     answer.mesh_name = genesis_.name;
     answer.boot = facts.boot.value;
