@@ -238,9 +238,8 @@ void Market::keep_waiting(Entry& entry, const OpenRound& open, const Ranking& ra
         // A joint round counts once, however many of the lane's tasks it has.
         const bool counts = open.use != RoundUse::joint || *lane.queue.begin() == entry.place() ||
                             lane.unmatched_rounds == 0;
-        if (lane.room->empty() && counts) {
+        if (lane.room->empty() && counts)
             probes_.set(entry.lane, now.boot_time + pause(++lane.unmatched_rounds));
-        }
         return;
     }
     entry.reason = reason;
