@@ -174,17 +174,18 @@ void raise_descriptor_limit() {
     ::setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-// Where the local interface listens: --http, or a socket named after the node.
-Result<std::string> socket_path_of(const Invocation& call, const Node& node) {
-    const std::string given = call.text("http");
-    if (given.starts_with("unix:")) return given.substr(5);
-    if (!given.empty() && given.find(':') != std::string::npos) {
+// The path of --http. Empty: the socket is named after the node.
+Result<std::string> given_socket_path(const Invocation& call) {
+    std::string path = call.text("http");
+    if (path.empty()) return path;
+    if (path.starts_with("unix:")) {
+        path.erase(0, 5);
+    } else if (path.find(':') != std::string::npos) {
         return failure(ErrorCode::invalid, "address_unsupported",
-                       "--http " + printable(given) + ": the local interface is a Unix socket",
+                       "--http " + printable(path) + ": the local interface is a Unix socket",
                        "--http unix:PATH");
     }
-    if (!given.empty()) return given;
-    return default_socket_of(node.id());
+    return check_socket_path(path).map([&] { return path; });
 }
 
 // Where programs reach it.
@@ -274,26 +275,47 @@ Result<std::chrono::milliseconds> drain_time_of(const Invocation& call) {
         "starling help node");
 }
 
+// How the program serves its node.
+struct ServeOptions {
+    std::string socket;
+    SocketGroup group;
+    std::chrono::milliseconds drain_within{};
+};
+
+Result<ServeOptions> serve_options_of(const Invocation& call) {
+    const auto path = given_socket_path(call);
+    if (!path) return tl::unexpected(path.error());
+    const auto group = SocketGroup::of(call);
+    if (!group) return tl::unexpected(group.error());
+    const auto drain_within = drain_time_of(call);
+    if (!drain_within) return tl::unexpected(drain_within.error());
+    if (call.has("tcp")) {  // the port stays closed until the node can respond on it
+        const auto trial = listen_loopback(call.text("tcp"));
+        if (!trial) return tl::unexpected(trial.error());
+    }
+    return ServeOptions{*path, *group, *drain_within};
+}
+
 // These exist before the node opens.
 struct NodeSurroundings {
     const std::string& directory;
     const Signals& signals;
     ApiPort& api;
+    const ServeOptions& options;
 };
 
 Result<Exit> serve(const Invocation& call, Node& node, const NodeSurroundings& around,
                    Terminal& terminal) {
     const std::string& directory = around.directory;
     const Signals& signals = around.signals;
-    const auto path = socket_path_of(call, node);
+    const SocketGroup& group = around.options.group;
+    Result<std::string> path = around.options.socket;
+    if (path->empty()) path = default_socket_of(node.id());
     if (!path) return tl::unexpected(path.error());
-    const auto drain_within = drain_time_of(call);
-    if (!drain_within) return tl::unexpected(drain_within.error());
-    Stop stop(node, *drain_within, terminal);
+    Stop stop(node, around.options.drain_within, terminal);
     Served served{&node, [&] { stop.now(); }, call.has("trials")};
     served.tokens = make_token_holders();
-    const auto group = SocketGroup::prepared(call, *path);
-    if (!group) return tl::unexpected(group.error());
+    if (auto prepared = group.prepare(*path); !prepared) return tl::unexpected(prepared.error());
     const auto note = [&](const std::string& text) { terminal.note(text); };
     TokenFile file(token_path(directory), note);
     auto server =
@@ -306,7 +328,7 @@ Result<Exit> serve(const Invocation& call, Node& node, const NodeSurroundings& a
     if (!server) return tl::unexpected(server.error());
     server->admit_web_pages();
     server->stay_within(memory_of(node));
-    if (auto shared = group->share(*path); !shared) return tl::unexpected(shared.error());
+    if (auto shared = group.share(*path); !shared) return tl::unexpected(shared.error());
     const auto port = open_port(call, *server, directory, terminal);
     if (!port) return tl::unexpected(port.error());
     const auto api = around.api.serve(*server, node, terminal);
@@ -318,9 +340,9 @@ Result<Exit> serve(const Invocation& call, Node& node, const NodeSurroundings& a
     const auto status = node.status().wait(call.timeout);
     if (!status) return tl::unexpected(status.error());
     Door door(*server, {status->name, status->id, *path}, note, [&](HttpServer& lost) {
-        return group->prepare(lost.path())
+        return group.prepare(lost.path())
             .and_then([&] { return listen_again(lost); })
-            .and_then([&] { return group->share(lost.path()); });
+            .and_then([&] { return group.share(lost.path()); });
     });
     introduce(call, *status, {*path, *port, *api}, terminal);
     SystemdNotifier systemd;
@@ -335,6 +357,7 @@ Result<Exit> serve(const Invocation& call, Node& node, const NodeSurroundings& a
         around.api.renew(node, terminal);
     }
     terminal.note("leaving the mesh");
+    server->dismiss_remote_clients();  // leaving takes seconds, in which their locks could expire
     const auto closed = node.close();
     if (!closed) terminal.note(closed.error().message);
     return Exit::ok;
@@ -343,6 +366,9 @@ Result<Exit> serve(const Invocation& call, Node& node, const NodeSurroundings& a
 Result<Exit> run_node(const Invocation& call, Terminal& terminal) {
     auto options = node_options_of(call);
     if (!options) return tl::unexpected(options.error());
+    if (auto fine = detail::check_options(*options); !fine) return tl::unexpected(fine.error());
+    const auto serving = serve_options_of(call);
+    if (!serving) return tl::unexpected(serving.error());
     const auto signals = Signals::block({SIGINT, SIGTERM});  // before the node's threads
     if (!signals) return tl::unexpected(signals.error());
     const auto own_directory = node_directory(*options);
@@ -365,7 +391,7 @@ Result<Exit> run_node(const Invocation& call, Terminal& terminal) {
     auto node = Node::open(std::move(*options));
     if (!node && is_interrupted) return Exit::ok;
     if (!node) return tl::unexpected(node.error());
-    auto served = serve(call, *node, {directory, *signals, *api}, terminal);
+    auto served = serve(call, *node, {directory, *signals, *api, *serving}, terminal);
     if (served) return served;
     // A node that closes at once fails the first calls before on_closed has run.
     const auto closed = node->close();
@@ -432,7 +458,8 @@ const std::vector<Command> node_table{
               "of the secret joins it. Their port must be open for TCP and UDP. "
               "On Ctrl-C or SIGHUP, the node leaves the mesh and exits within 2 s. On SIGTERM, it "
               "first stops accepting tasks and events and lets those in flight finish. A --config "
-              "file has lines such as bind = 0.0.0.0:7847; # begins a comment.",
+              "file has lines such as bind = 0.0.0.0:7847; a # at the start of a word begins a "
+              "comment.",
      .run = run_node},
 };
 

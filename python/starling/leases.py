@@ -31,12 +31,15 @@ from .named_errors import (
 from .records import Document
 from .tracing import current_trace, fresh_id
 from .transport import long_paths
+from .transport.backoff import Backoff
+from .transport.event_stream import EventStream
+from .transport.local_node import FIRST_PAUSE
 from .transport.session import Session
-from .transport.wire import Broken, EventStream, duration_field, milliseconds, path_of, query_of
+from .transport.wire import Broken, duration_field, milliseconds, path_of, query_of
 from .workers.runs import current_run
 from .workers.slots import yield_until
 
-LOOK = 0.25  # seconds between two attempts to reach the node
+LOOK = 0.25  # the most seconds between two attempts to reach the node
 PASSES = 4  # event loop iterations that take an event from the socket to its reader
 
 
@@ -66,6 +69,7 @@ class Lease:
         self._cancelled_before = 0
         self._reports_loss = True
         self._is_cut_off = False  # from the remote node that renewed it
+        self._was_released = False  # by a request, which also ends its stream
         self._is_entered = False  # from begin() until end() returns
         self._process = os.getpid()
         self._pins: set[object] = set()  # of the handler's run, which must not be suspended
@@ -106,7 +110,7 @@ class Lease:
         timeout = self._session._node.timeout
         self.fence, self.why, self._block, self._is_entered = 0, None, None, True
         self._reports_loss, self._is_cut_off, self._process = True, False, os.getpid()
-        self._until = _now() + self._within + timeout + LOOK
+        self._until, self._was_released = _now() + self._within + timeout + LOOK, False
         self._cancelled_before = block.cancelling() if block else 0
         self._granted = asyncio.get_running_loop().create_future()
         self._tasks = [asyncio.create_task(self._keep(), name=f"lease {self.name}")]
@@ -146,6 +150,7 @@ class Lease:
             if was_held:
                 with suppress(Error):  # the end of the stream releases it too
                     await self._release()
+                    self._was_released = True
         finally:
             self._leave()
         return self.why
@@ -224,7 +229,7 @@ class Lease:
 
     async def _keep(self) -> None:
         """Reads the stream, and resumes it with the fencing token when the node is gone."""
-        session, began = fresh_id(), _now()
+        session, began, pauses = fresh_id(), _now(), Backoff(FIRST_PAUSE, LOOK)
         try:
             while True:
                 wait_ms = round(max(0.0, self._within - (_now() - began)) * 1000)
@@ -234,16 +239,17 @@ class Lease:
                         while True:
                             self._take(stream, *await stream.next())
                     finally:
-                        self._session._node.spare_streams.end(stream)
+                        self._session._node.spare_streams.end(stream, self._was_released)
                 except (Broken, NodeUnreachable, NotReady, TooManyConnections):
                     pass
                 except Error as error:
                     if not self._may_resume_after(error):
                         raise
-                was_cut_off = self._is_cut_off
-                self._is_cut_off = self._session._node.is_remote and bool(self.fence)
-                if was_cut_off or not self._is_cut_off:  # the next node is tried at once
-                    await asyncio.sleep(LOOK)
+                if self.fence and not self._is_cut_off and self._session._node.is_remote:
+                    self._is_cut_off = True  # the next node is tried at once
+                    pauses.reset()
+                else:
+                    await asyncio.sleep(pauses.take())
         except Error as error:
             self._over(error)
         except Exception as error:

@@ -154,6 +154,14 @@ bool is_json_body(const http::request_header<>& head) {
            head[http::field::content_type].find("json") != boost::beast::string_view::npos;
 }
 
+// Beast takes a request with an unknown coding for one without a body, and would then read that
+// body as the next request (RFC 9112, section 6.3).
+bool has_known_framing(const http::request_header<>& head) {
+    const std::size_t codings = head.count(http::field::transfer_encoding);
+    return codings == 0 || (codings == 1 && head.version() >= http_1_1 &&
+                            boost::beast::iequals(head[http::field::transfer_encoding], "chunked"));
+}
+
 // A header that a client sends twice stands here once, with a comma between.
 template <class Headers>
 void read_headers(const Headers& fields, HttpRequest& request) {
@@ -222,6 +230,10 @@ Reading RequestReader::feed(std::string& input) {
     const Reading reading = put(*parser_, parser_->headers, input);
     const bool is_read = reading == Reading::more || reading == Reading::complete;
     if (!is_read || !parser_->is_header_done()) return reading;
+    if (!has_known_framing(parser_->head_without_trailer ? *parser_->head_without_trailer
+                                                         : parser_->get().base())) {
+        return Reading::malformed;
+    }
     if (parser_->is_too_large()) return Reading::body_too_large;
     parser_->measure_body();
     return parser_->meter && parser_->meter->is_too_long() ? Reading::value_too_long : reading;
@@ -259,7 +271,7 @@ HttpRequest RequestReader::take() {
     request.body = std::move(message.body());
     read_headers(message, request);
     request.from_web_page = message.find(http::field::origin) != message.end();
-    request.keep_alive = message.keep_alive();
+    request.keep_alive = message.version() >= http_1_1 && message.keep_alive();
     return request;
 }
 
@@ -320,13 +332,14 @@ std::string http_text(const HttpResponse& response, Connection connection, Body 
     }
     http::response<http::span_body<const char>> message(static_cast<http::status>(response.status),
                                                         http_1_1);
-    const bool has_content = message.result() != http::status::no_content;
+    const bool has_content = message.result() != http::status::no_content &&
+                             message.result() != http::status::not_modified;
     if (has_content) message.set(http::field::content_type, response.type);
     message.set(http::field::cache_control, "no-store");
     for (const auto& [name, value] : response.headers) message.set(name, value);
     message.keep_alive(connection == Connection::keep);
     message.body() = {response.body.data(), response.body.size()};
-    if (has_content) message.prepare_payload();  // RFC 9110 forbids a length in a 204
+    if (has_content) message.prepare_payload();  // RFC 9110 forbids a length of 0 in the others
     std::string text = serialized(message);
     if (body == Body::none) text.resize(text.size() - response.body.size());
     return text;

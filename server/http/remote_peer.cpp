@@ -38,6 +38,14 @@ void HttpServer::listen_tls(Descriptor listener, const ServerCertificate& certif
     remote_port_.certificate = &certificate;
 }
 
+// The clients stay in the table, because their locks would otherwise be released.
+void HttpServer::dismiss_remote_clients() {
+    std::erase_if(doors_, [](const Door& door) { return door.place == Place::tls_port; });
+    for (auto& [id, client] : clients_) {
+        if (client.remote) ::shutdown(client.fd.get(), SHUT_RDWR);
+    }
+}
+
 // A connection that finds no room is closed before its handshake, so it has sent no request.
 void HttpServer::admit_remote(Descriptor fd) {
     const bool is_spare = fd.get() < descriptors_max_ / 4 * 3;  // I2
@@ -113,9 +121,6 @@ void HttpServer::read_encrypted(std::uint64_t id, Client& client) {
     if (client.state == State::streaming) peer.has_said_goodbye = true;
     if (client.state == State::streaming && client.is_chunked) end_stream(client);
     if (!is_heard) return;
-    // I6. A goodbye may have crossed the end of its stream.
-    if (!client.in_request && client.input.starts_with('\n')) client.input.erase(0, 1);
-    if (client.input.empty()) return;
     peer.request_bytes += *count;
     if (peer.request_bytes <= remote_small_request || buffered_bytes() <= remote_buffered_max) {
         return read_request(id, client);

@@ -2,6 +2,7 @@
 
 #include "base/memory_room.hpp"
 #include "server/http/channel.hpp"
+#include "server/http/json_meter.hpp"
 
 #include <poll.h>
 #include <sys/socket.h>
@@ -36,12 +37,7 @@ Error error_of(Reading why) {
                           "the body is larger than 1 MiB; only requests that write keys, events, "
                           "messages and tasks may have up to 97 MiB");
     }
-    if (why == Reading::value_too_long) {
-        return {ErrorCode::invalid, "value_too_long",
-                "the request has a value of more than 16777216 bytes or 2097151 items",
-                "store long lists of numbers as bytes, or save a reference to the data",
-                Changed::no};
-    }
+    if (why == Reading::value_too_long) return json_value_too_long();
     if (why == Reading::headers_too_large) {
         return http_error(ErrorCode::invalid, "http_malformed",
                           "the headers are larger than 16 KiB");
@@ -337,7 +333,12 @@ void HttpServer::read_waiting() {
 }
 
 void HttpServer::read_request(std::uint64_t id, Client& client) {
-    if (!client.in_request) client.since = Clock::now();
+    if (!client.in_request) {
+        // Empty lines may precede a request (RFC 9112, section 2.2), as may a stream's goodbye.
+        client.input.erase(0, client.input.find_first_not_of("\r\n"));
+        if (client.input.empty()) return;
+        client.since = Clock::now();
+    }
     client.in_request = true;
     const Reading reading = client.reader.feed(client.input);
     const bool is_valid = reading == Reading::more || reading == Reading::complete;

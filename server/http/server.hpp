@@ -176,6 +176,10 @@ public:
     // `certificate` outlives the server. Its owner may replace it between two turns.
     void listen_tls(Descriptor listener, const ServerCertificate& certificate);
 
+    // Closes the TLS port and disconnects the remote clients, so that they move to another node at
+    // once. REQUIRES: no turn follows.
+    void dismiss_remote_clients();
+
     void admit_web_pages() { admits_web_pages_ = true; }  // I7
 
     void stay_within(HttpMemory memory) { memory_ = std::move(memory); }  // I9, I10

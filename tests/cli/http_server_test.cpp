@@ -158,6 +158,15 @@ TEST_CASE("a thousand requests on one connection are answered in their order", "
     CHECK(answers.find("/last", at) != std::string::npos);
 }
 
+TEST_CASE("empty lines before a request are ignored", "[cli][server]") {
+    const TestPlace place;
+    const Served served(place / "s", echo);
+    const auto fd = connect_unix(place / "s");
+    REQUIRE(fd);
+    write_all(fd->get(), "\r\nGET /a HTTP/1.1\r\n\r\n\r\n\nGET /b HTTP/1.0\r\n\r\n");
+    CHECK(read_all(fd->get()).find(R"("path":"/b")") != std::string::npos);
+}
+
 TEST_CASE("what is no HTTP is answered with a problem and the end", "[cli][server]") {
     const TestPlace place;
     const Served served(place / "s", echo);

@@ -165,6 +165,23 @@ TEST_CASE("what is no HTTP is refused", "[cli][http]") {
     }
 }
 
+TEST_CASE("a body whose length is unknown is refused", "[cli][http]") {
+    const auto head = GENERATE(as<std::string>(), "1.1\r\nTransfer-Encoding: gzip",
+                               "1.1\r\nTransfer-Encoding: gzip, chunked",
+                               "1.1\r\nTransfer-Encoding: chunked\r\nTransfer-Encoding: identity",
+                               "1.0\r\nTransfer-Encoding: chunked");
+    CHECK(fed("PUT / HTTP/" + head + "\r\n\r\n0\r\n\r\n") == Reading::malformed);
+}
+
+TEST_CASE("a connection of HTTP/1.0 is not kept", "[cli][http]") {
+    CHECK_FALSE(request_of("GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n").keep_alive);
+}
+
+TEST_CASE("a response without content states no length", "[cli][http]") {
+    const std::string text = http_text({.status = GENERATE(204U, 304U)}, Connection::keep);
+    CHECK(text.find("Content-") == std::string::npos);
+}
+
 TEST_CASE("no flipped byte of a request does more than spoil it", "[cli][http]") {
     const std::string whole =
         "POST /v1/admit?a=b HTTP/1.1\r\nHost: h\r\nContent-Length: 3\r\n\r\n{ }";

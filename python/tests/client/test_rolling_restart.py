@@ -6,6 +6,7 @@ import asyncio
 import itertools
 import json
 import signal
+import socket
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import aclosing
 from typing import Any
@@ -91,11 +92,14 @@ async def test_a_rolling_restart_under_load_loses_no_lock_and_no_call(cluster: C
             async with (
                 mesh.lease("leader") as lease,
                 mesh.act("customer", "call") as act,
-                mesh.claim(["port/8080"]),
+                mesh.claim(["port/8080"]) as claim,
             ):
+                locks = lease, act._lease, claim._lease
                 loads = [group.create_task(repeat(call, stop)) for call in calls]
                 for _ in range(3):
                     await asyncio.to_thread(restart, cluster, node_of(cluster, mesh))
+                    # A lock expires if each node that it moves to stops before it has renewed it.
+                    await until(lambda: not any(each._is_cut_off for each in locks))
                 stop.set()
                 published, added, sent, acted, typed = await asyncio.gather(*loads)
                 assert mesh._node.moves == 3
@@ -122,6 +126,18 @@ async def test_a_rolling_restart_under_load_loses_no_lock_and_no_call(cluster: C
     finally:
         holder.terminate()
         holder.communicate()
+
+
+def test_a_stopping_node_disconnects_its_remote_clients_before_it_leaves(cluster: Cluster) -> None:
+    """The other nodes are paused, so the first one waits for them when it leaves."""
+    host, port = cluster.addresses[0].split(":")
+    with socket.create_connection((host, int(port)), timeout=60) as client:
+        cluster.must("status", url=cluster.text(0))  # the node has accepted the connection by now
+        for n in 1, 2:
+            cluster.processes[n].send_signal(signal.SIGSTOP)
+        cluster.processes[0].send_signal(signal.SIGINT)
+        assert client.recv(1) == b""
+        assert (cluster.folder / "0.sock").exists()
 
 
 async def test_a_node_that_the_client_has_left_does_not_end_its_locks(cluster: Cluster) -> None:
