@@ -117,7 +117,7 @@ class Sql(Session):
             max_rows: A result with more rows is an error. At most 100,000.
 
         Returns:
-            The rows. A column of JSON, such as `value`, is a string.
+            The rows. A column of JSON, such as `value`, is a string unless it holds a number.
 
         Raises:
             SqlInvalid: The query is not a valid SELECT, or its parameters do not fit.

@@ -219,8 +219,7 @@ private:
                 append_stored_json(json_, row_.stored);
             }
         }
-        // With its terminator, SQLite's JSON functions need not copy the text again.
-        sqlite3_result_text(result, json_.c_str(), -1, SQLITE_TRANSIENT);
+        set_sql_json(result, json_);
     }
 
     SqlSession& session_;

@@ -9,6 +9,7 @@
 #include <sqlite3.h>
 
 #include <algorithm>
+#include <charconv>
 #include <cstring>
 #include <utility>
 
@@ -116,11 +117,23 @@ std::string sql_comparable_time(std::string_view text) {
     return same;
 }
 
+void set_sql_json(sqlite3_context* result, const std::string& json) {
+    const auto is_all = [&json](auto& number) {
+        const char* last = json.data() + json.size();
+        const auto [end, error] = std::from_chars(json.data(), last, number);
+        return error == std::errc() && end == last;
+    };
+    if (std::int64_t whole = 0; is_all(whole)) return sqlite3_result_int64(result, whole);
+    if (double real = 0; is_all(real)) return sqlite3_result_double(result, real);
+    // With its terminator, SQLite's JSON functions need not copy the text again.
+    sqlite3_result_text(result, json.c_str(), -1, SQLITE_TRANSIENT);
+}
+
 void set_sql_result(sqlite3_context* result, SqlType type, const Value& value) {
     const auto set_text = [&](const std::string& text) {
         sqlite3_result_text64(result, text.data(), text.size(), SQLITE_TRANSIENT, SQLITE_UTF8);
     };
-    if (type == SqlType::json) return set_text(value.json());
+    if (type == SqlType::json) return set_sql_json(result, value.json());
     if (const auto* text = value.as<std::string>()) return set_text(*text);
     if (const auto* real = value.as<double>()) return sqlite3_result_double(result, *real);
     if (const auto* flag = value.as<bool>()) return sqlite3_result_int(result, *flag ? 1 : 0);

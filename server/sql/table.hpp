@@ -186,6 +186,9 @@ struct SqlTable {
 
 [[nodiscard]] Value value_of_sql(sqlite3_value* value);  // virtual_tables.cpp
 
+// A number becomes one of SQL, because as text 9 would be greater than 100. The rest stays text.
+void set_sql_json(sqlite3_context* result, const std::string& json);
+
 // A time is given in milliseconds since 1970, where 0 is NULL.
 void set_sql_result(sqlite3_context* result, SqlType type, const Value& value);
 

@@ -91,7 +91,7 @@ struct VirtualCursor : sqlite3_vtab_cursor {
 
 int connect_table(sqlite3* db, SqlSession& session, const char* name, sqlite3_vtab** connected) {
     constexpr auto affinities = std::to_array<std::string_view>(
-        {"TEXT", "INTEGER", "REAL", "TEXT", "TEXT COLLATE instant"});
+        {"TEXT", "INTEGER", "REAL", "NUMERIC", "TEXT COLLATE instant"});
     const SqlTable& table = *std::ranges::find(sql_tables(), name, &SqlTable::name);
     std::string columns;
     for (const SqlColumn& column : table.columns) {

@@ -84,7 +84,9 @@ def exported(mesh: starling.SyncMesh) -> sqlite3.Connection:
             page = mesh.request("GET", f"{path}&after={quote(str(page['last']))}")
             yield from page["items"]
 
-    def text(value: Any) -> str:
+    def text(value: Any) -> Any:
+        if type(value) in (int, float):
+            return value
         return json.dumps(value, separators=(",", ":"), ensure_ascii=False, sort_keys=True)
 
     def time(stamp: str | None) -> str | None:
@@ -92,7 +94,7 @@ def exported(mesh: starling.SyncMesh) -> sqlite3.Connection:
 
     plain = sqlite3.connect(":memory:")
     plain.execute(
-        "create table state(key text, value text, type text, agent text, reason text, "
+        "create table state(key text, value numeric, type text, agent text, reason text, "
         "trace text, time text, expires text, node text, version text, conflicted int)"
     )
     plain.executemany(
@@ -116,7 +118,7 @@ def exported(mesh: starling.SyncMesh) -> sqlite3.Connection:
         ],
     )
     plain.execute(
-        "create table events(type text, subject text, data text, time text, agent text, id text)"
+        "create table events(type text, subject text, data numeric, time text, agent text, id text)"
     )
     plain.executemany(
         "insert into events values (?, ?, ?, ?, ?, ?)",
@@ -175,6 +177,23 @@ def test_values_without_a_plain_json_form_match_get(
         assert repr(json.loads(text)) == repr(shown)
 
 
+def test_numbers_compare_as_numbers(mesh: starling.SyncMesh) -> None:
+    for price in 9, 50.5, 250:
+        mesh.set(f"cost/{price}", price)
+        mesh.set("cost/latest", price)
+        mesh.publish("cost.set", price)
+    for source in (
+        "select value as n from state where key glob 'cost/[0-9]*'",
+        "select value as n from history where key = 'cost/latest'",
+        "select data as n from events where type = 'cost.set'",
+    ):
+        assert ask(mesh, f"select n from ({source}) order by n") == [(9,), (50.5,), (250,)]
+        assert ask(mesh, f"select n from ({source}) where n > ?", "100") == [(250,)]
+        assert ask(mesh, f"select max(n), max(n) < 1000, min(n->>'$') from ({source})") == [
+            (250, 1, 9)
+        ]
+
+
 def test_expired_and_deleted_keys_are_absent_but_have_a_history(mesh: starling.SyncMesh) -> None:
     mesh.set("gone/expired", 1, ttl=0.001)
     for number in range(40):  # more than a page
@@ -183,7 +202,7 @@ def test_expired_and_deleted_keys_are_absent_but_have_a_history(mesh: starling.S
     await_true(lambda: not mesh.get("gone/expired"))
     assert ask(mesh, "select key from state where key glob 'gone/*'") == []
     changes = ask(mesh, "select action, value from history where key = 'gone/deleted'")
-    assert changes == [("del", "null"), *(("set", str(number)) for number in range(39, -1, -1))]
+    assert changes == [("del", "null"), *(("set", number) for number in range(39, -1, -1))]
     mesh.set("gone/not", "here")
     assert ask(
         mesh,
@@ -205,14 +224,11 @@ def test_a_partitioned_node_answers_and_conflicts_are_resolved_afterwards() -> N
         three.cut(3)
         for client, value in ((one, 9), (other, 4)):
             client.write([("set", "best/bid", value), ("set", "plain", value)])
-        assert ask(other, query) == [("best/bid", "4", 0), ("plain", "4", 0)]
+        assert ask(other, query) == [("best/bid", 4, 0), ("plain", 4, 0)]
         three.heal()
         await_true(lambda: other.get("best/bid").value == 9)
         rows = ask(other, query)
-        assert [row[:2] for row in rows] == [
-            ("best/bid", "9"),
-            ("plain", str(other.get("plain").value)),
-        ]
+        assert [row[:2] for row in rows] == [("best/bid", 9), ("plain", other.get("plain").value)]
         assert rows[1]["conflicted"] == 1
 
 
