@@ -9,6 +9,7 @@ target_sources(starling_base PRIVATE
   codec.cpp
   condition.cpp
   crypto.cpp
+  decimals.cpp
   durations.cpp
   sizes.cpp
   effects.cpp
@@ -42,6 +43,7 @@ target_sources(starling_base PRIVATE
   schema/value_sets.cpp
   schema_changes.cpp
   task_state.cpp
+  text_table.cpp
   timestamp.cpp
   trace.cpp
   value.cpp

@@ -1,6 +1,6 @@
 // Durations as people write them, on a command line and in a policy.
 //
-// A pure function, thread safe.
+// Pure functions, thread safe.
 #pragma once
 
 #include <chrono>
@@ -9,7 +9,7 @@
 
 namespace starling {
 
-// "150ms", "5s", "2m", "1h30m", "7d"; nothing when malformed or longer than a year.
+// "150ms", "1.5s", "2m", "1h30m", "7d"; nothing when malformed or longer than a year.
 [[nodiscard]] std::optional<std::chrono::milliseconds> parse_duration(std::string_view text);
 
 }  // namespace starling

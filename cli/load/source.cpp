@@ -1,12 +1,12 @@
 #include "cli/load/source.hpp"
 
+#include "base/decimals.hpp"
 #include "base/rng.hpp"
+#include "base/text_table.hpp"
 #include "base/timestamp.hpp"
 #include "cli/typed.hpp"
 #include "server/common/words.hpp"
 
-#include <boost/algorithm/string/trim.hpp>
-#include <boost/tokenizer.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -22,7 +22,7 @@ using std::chrono::nanoseconds;
 
 constexpr auto per_context_token = 200us;
 constexpr auto per_generated_token = 25ms;
-constexpr std::uint64_t tokens_max = 10'000'000;
+constexpr std::int64_t tokens_max = 10'000'000;
 
 // The generator: bursts of 5 s whose rate changes around a mean of one request in 400 ms.
 constexpr std::uint64_t synthetic_stream = 0x6c6f6164;
@@ -41,18 +41,10 @@ std::optional<nanoseconds> parse_timestamp(std::string_view text) {
 }
 
 std::optional<std::uint32_t> parse_tokens(std::string_view text) {
-    const auto number = parse_number(text);
-    if (!number || *number > tokens_max) return std::nullopt;
-    return static_cast<std::uint32_t>(*number);
-}
-
-std::vector<std::string> cells_of(const std::string& line, char separator) {
-    using Quoted = boost::escaped_list_separator<char>;
-    std::vector<std::string> cells;
-    for (const auto& cell : boost::tokenizer<Quoted>(line, Quoted("", {separator}, "\""))) {
-        cells.push_back(boost::trim_copy(cell));
-    }
-    return cells;
+    constexpr std::int64_t whole = 1'000'000'000;
+    const auto number = scaled_decimal(text, whole, tokens_max * whole);
+    if (!number || *number % whole != 0) return std::nullopt;
+    return static_cast<std::uint32_t>(*number / whole);
 }
 
 // The row that names the columns.
@@ -63,30 +55,28 @@ struct TraceHead {
 };
 
 // Only the letters of a name count, in any case.
-std::optional<TraceHead> trace_head(const std::string& line) {
-    for (const char separator : {',', ';', '\t'}) {
-        auto cells = cells_of(line, separator);
-        for (std::string& cell : cells) {
-            std::erase_if(cell, [](unsigned char each) { return std::isalnum(each) == 0; });
-            for (char& each : cell) each = static_cast<char>(std::tolower(each));
-        }
-        const auto place = [&](const char* name) {
-            return static_cast<std::size_t>(std::ranges::find(cells, name) - cells.begin());
-        };
-        const TraceHead head{
-            separator,
-            cells.size(),
-            {place("timestamp"), place("contexttokens"), place("generatedtokens")}};
-        if (std::ranges::max(head.places) < cells.size()) return head;
+std::optional<TraceHead> trace_head(std::string_view line) {
+    const char separator = table_separator(line);
+    std::vector<std::string> names;
+    for (const std::string_view cell : table_cells(line, separator)) {
+        std::string& name = names.emplace_back(cell);
+        std::erase_if(name, [](unsigned char each) { return std::isalnum(each) == 0; });
+        for (char& each : name) each = static_cast<char>(std::tolower(each));
     }
-    return std::nullopt;
+    const auto place = [&](const char* name) {
+        return static_cast<std::size_t>(std::ranges::find(names, name) - names.begin());
+    };
+    const TraceHead head{separator,
+                         names.size(),
+                         {place("timestamp"), place("contexttokens"), place("generatedtokens")}};
+    return std::ranges::max(head.places) < names.size() ? std::optional(head) : std::nullopt;
 }
 
 // Gives the fault of the line; nothing when it was read, or is blank.
-std::string read_line(const std::string& line, const TraceHead& head,
+std::string read_line(std::string_view line, const TraceHead& head,
                       std::vector<LoadRequest>& requests) {
-    auto cells = cells_of(line, head.separator);
-    if (std::ranges::all_of(cells, [](const std::string& cell) { return cell.empty(); })) return {};
+    auto cells = table_cells(line, head.separator);
+    if (std::ranges::all_of(cells, std::ranges::empty)) return {};
     while (cells.size() > head.cells && cells.back().empty()) cells.pop_back();
     if (cells.size() != head.cells)
         return fmt::format("{} fields instead of {}", cells.size(), head.cells);
@@ -123,12 +113,7 @@ nanoseconds service_time(const LoadRequest& request) {
 Result<std::vector<LoadRequest>> azure_requests(std::string_view text, const std::string& name) {
     std::optional<TraceHead> head;
     std::vector<LoadRequest> requests;
-    std::size_t number = 0;
-    while (!text.empty()) {
-        ++number;
-        const std::size_t end = text.find('\n');
-        const std::string line(text.substr(0, end));
-        text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
+    for (const auto& [number, line] : table_lines(text)) {
         if (!head) {  // titles may stand above it
             head = trace_head(line);
             continue;

@@ -1,7 +1,9 @@
 #include "sim/network/latency_matrix.hpp"
 
 #include "base/assert.hpp"
+#include "base/decimals.hpp"
 #include "base/hash.hpp"
+#include "base/text_table.hpp"
 #include "sim/plan/cursor.hpp"
 
 #include <fmt/format.h>
@@ -13,30 +15,12 @@
 namespace starling::sim {
 namespace {
 
-// A number such as 34 or 0.175 of units; nothing for any other text.
+// Nothing if the cell is neither a number of units nor a way to say "not measured".
 std::optional<Duration> trip_from(std::string_view cell, Duration unit) {
-    std::int64_t whole = 0;
-    std::int64_t part = 0;
-    std::int64_t scale = 1;
-    std::size_t digits = 0;
-    bool behind_point = false;
-    for (const char each : cell) {
-        if (each == '.' && !behind_point) {
-            behind_point = true;
-            continue;
-        }
-        if (each < '0' || each > '9') return std::nullopt;
-        ++digits;
-        if (!behind_point) {
-            if (whole > INT32_MAX) return std::nullopt;
-            whole = whole * 10 + (each - '0');
-        } else if (scale < 1'000'000'000) {
-            part = part * 10 + (each - '0');
-            scale *= 10;
-        }
-    }
-    if (digits == 0 || whole > matrix_trip_max / unit) return std::nullopt;
-    return whole * unit + Duration{part * unit.count() / scale};
+    if (cell.empty() || cell == "-" || cell == "nan" || cell == "NaN" || cell == "NA")
+        return LatencyMatrix::unknown;
+    const auto trip = scaled_decimal(cell, unit.count(), Duration{matrix_trip_max}.count());
+    return trip ? std::optional(Duration{*trip}) : std::nullopt;
 }
 
 // Reads a matrix line by line.
@@ -46,14 +30,9 @@ public:
 
     Result<LatencyMatrix> read(std::string_view text) {
         const std::uint64_t hash = Hasher("starling/sim/latency").add(text).finish64();
-        while (!text.empty()) {
-            const std::size_t end = std::min(text.find('\n'), text.size());
-            std::string_view line = text.substr(0, end);
-            text.remove_prefix(std::min(end + 1, text.size()));
-            if (line.ends_with('\r')) line.remove_suffix(1);
-            ++line_;
-            if (line.empty() && text.empty()) break;
-            if (auto taken = take_line(line); !taken) return tl::unexpected(taken.error());
+        for (const TableLine& line : table_lines(text)) {
+            line_ = line.number;
+            if (auto taken = take_line(line.text); !taken) return tl::unexpected(taken.error());
         }
         if (rows_ == 0) return wrong(1, 1, "no rows, expected numbers with tabs between them");
         if (rows_ == width_) return LatencyMatrix(std::move(trips_), hash, {});
@@ -64,31 +43,29 @@ public:
 
 private:
     Result<void> take_line(std::string_view line) {
+        if (rows_ == 0) separator_ = table_separator(line);
+        const auto cells = table_cells(line, separator_);
+        // Inside the matrix, empty cells are a place from which nobody has measured.
+        const bool is_complete = rows_ > 0 && rows_ == width_;
+        if (is_complete && std::ranges::all_of(cells, std::ranges::empty)) return {};
         if (rows_ == matrix_rows_max) {
             return wrong(line_, 1, "more than " + std::to_string(matrix_rows_max) + " rows");
         }
-        std::size_t cells = 0;
-        std::size_t begin = 0;
-        while (begin <= line.size()) {
-            const std::size_t end = std::min(line.find('\t', begin), line.size());
-            const std::string_view cell = line.substr(begin, end - begin);
-            const bool measured = !cell.empty() && cell != "-";
-            const auto trip =
-                measured ? trip_from(cell, unit_) : std::optional(LatencyMatrix::unknown);
+        for (const std::string_view cell : cells) {
+            const auto trip = trip_from(cell, unit_);
             if (!trip) {
-                return wrong(line_, begin + 1,
+                return wrong(line_, static_cast<std::size_t>(cell.data() - line.data()) + 1,
                              "found " + quoted(cell) + ", expected a number such as 34 or 0.175, " +
                                  "of at most " + std::to_string(matrix_trip_max / unit_));
             }
             trips_.push_back(*trip);
-            ++cells;
-            begin = end + 1;
         }
-        if (rows_ == 0) width_ = cells;
+        if (rows_ == 0) width_ = cells.size();
         ++rows_;
-        if (cells == width_) return {};
-        return wrong(line_, line.size() + 1,
-                     std::to_string(cells) + " cells, line 1 has " + std::to_string(width_));
+        if (cells.size() == width_) return {};
+        return wrong(
+            line_, line.size() + 1,
+            std::to_string(cells.size()) + " cells, the first row has " + std::to_string(width_));
     }
 
     [[nodiscard]] tl::unexpected<Error> wrong(std::size_t line, std::size_t column,
@@ -102,6 +79,7 @@ private:
     std::string_view name_;
     Duration unit_;
     std::vector<Duration> trips_;
+    char separator_ = '\t';
     std::size_t line_ = 0;
     std::size_t rows_ = 0;
     std::size_t width_ = 0;
@@ -131,7 +109,7 @@ std::string unfit(const Regions& regions, const LatencyMatrix& matrix, std::uint
     }
     const auto gap = matrix.find_gap(rows);
     if (!gap) return "";
-    return "line " + std::to_string(gap->first + 1) + ", cell " + std::to_string(gap->second + 1) +
+    return "row " + std::to_string(gap->first + 1) + ", cell " + std::to_string(gap->second + 1) +
            ": not measured in either direction, and regions do not leave that row out";
 }
 

@@ -2,6 +2,7 @@ starling_test(base_test PROGRAM base_test SOURCES
   bytes_test.cpp
   codec_test.cpp
   condition_test.cpp
+  decimals_test.cpp
   effects_test.cpp
   fields_test.cpp
   hash_index_test.cpp

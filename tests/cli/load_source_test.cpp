@@ -31,6 +31,7 @@ TEST_CASE("a trace is read as spreadsheets save it", "[cli][load]") {
     const auto* const text = GENERATE(
         "Requests of May\n\ntimestamp;Context Tokens;generated_tokens\n;;\n2023-05-01 "
         "10:00:00;7;3\n \n",
+        "TIMESTAMP,ContextTokens,GeneratedTokens\n\n2023-05-01 10:00:00,7.0,3.0e+00\n\n",
         "GeneratedTokens\tTIMESTAMP\tContextTokens\n3\t2023-05-01T10:00:00Z\t 7\t\n",
         "note,\"TIMESTAMP\",ContextTokens,GeneratedTokens\n\"a, \\b\",2023-05-01 10:00:00,\"7\",3");
     CHECK(azure_requests(text, "trace.csv").value() == std::vector<LoadRequest>{{0ns, 7, 3}});
@@ -43,6 +44,8 @@ TEST_CASE("a line of a trace that cannot be read is named with file, line and ca
           "trace_malformed trace.csv:3: 2 fields instead of 3");
     CHECK(error_of(good + "2023-11-16 18:17:03.97,x,1\n") ==
           "trace_malformed trace.csv:3: expected a number of tokens, found x");
+    CHECK(error_of("2023-11-16 18:17:03.97,1,1.5\n") ==
+          "trace_malformed trace.csv:2: expected a number of tokens, found 1.5");
     CHECK(error_of("2023-13-16 18:17:03.97,1,1\n").find("trace.csv:2: expected a time") !=
           std::string::npos);
     CHECK(error_of("") == "trace_malformed trace.csv:1: there are no requests");

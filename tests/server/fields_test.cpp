@@ -35,6 +35,16 @@ TEST_CASE("a field that nobody takes is refused by name", "[cli][fields]") {
     CHECK(message_of(in).find("raeson") != std::string::npos);
 }
 
+TEST_CASE("a duration may have a fraction, and only zero becomes zero", "[cli][fields]") {
+    Fields in = Fields::of_body(with_body(R"({"a": 1499.9, "b": "0.2", "c": 0.0, "d": -0.5})"));
+    const std::chrono::milliseconds none{7};
+    CHECK(in.duration("a", none).count() == 1500);
+    CHECK(in.duration("b", none).count() == 1);
+    CHECK(in.duration("c", none).count() == 0);
+    CHECK(in.duration("d", none) == none);
+    CHECK(in.error().value().field == "d");
+}
+
 TEST_CASE("a field of another type is refused", "[cli][fields]") {
     Fields text = Fields::of_body(with_body(R"({"agent": 1})"));
     CHECK(text.text("agent").empty());

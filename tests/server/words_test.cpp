@@ -27,10 +27,13 @@ TEST_CASE("durations are whole numbers with a unit", "[cli][words]") {
     CHECK(parse_duration("5s") == 5s);
     CHECK(parse_duration("2m") == 2min);
     CHECK(parse_duration("1h30m") == 90min);
+    CHECK(parse_duration("1.5h.5m") == 90min + 30s);
+    CHECK(parse_duration("1.001s") == 1001ms);
+    CHECK(parse_duration("0.1ms") == 1ms);
     CHECK_FALSE(parse_duration("1h30"));
     CHECK_FALSE(parse_duration("300d300d"));
-    for (const char* bad :
-         {"", "5", "s", "-1s", "1.5s", "5 s", "99999999999999999999s", "400000000h"}) {
+    for (const char* bad : {"", "5", "s", "-1s", "1,5s", "1.5.0s", ".s", "1e3s", "5 s",
+                            "99999999999999999999s", "400000000h"}) {
         CHECK_FALSE(parse_duration(bad));
     }
 }

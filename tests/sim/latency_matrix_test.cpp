@@ -59,18 +59,28 @@ TEST_CASE("of a number nothing finer than a nanosecond is kept", "[sim][latency]
     CHECK(matrix->trip(0, 1) == 1ns);
 }
 
+TEST_CASE("a matrix is read as editors, spreadsheets and numpy save it", "[sim][latency]") {
+    const auto* const text =
+        GENERATE("\n0\t12.5\n \n-\t0\n\n\n", "0,12.5\r\n,0\r\n,\r\n", "\"0\"; \"12.5\"\n\"\";0\n",
+                 "# ms\n0.000000e+00  1.250000000000000000e+01\n nan 0.0\n");
+    const auto matrix = matrix_from(text, "far.tsv", 1ms);
+    REQUIRE(matrix);
+    CHECK(matrix->rows() == 2);
+    CHECK(matrix->trip(1, 0) == 12'500us);
+}
+
 TEST_CASE("what is no matrix is told with its place", "[sim][latency]") {
     CHECK(error_of("") == "far.tsv:1:1: no rows, expected numbers with tabs between them");
-    CHECK(error_of("0\t1\n2\n") == "far.tsv:2:2: 1 cells, line 1 has 2");
+    CHECK(error_of("0\t1\n2\n") == "far.tsv:2:2: 1 cells, the first row has 2");
     CHECK(error_of("0\t1\n2\tx7\n") ==
           "far.tsv:2:3: found \"x7\", expected a number such as 34 or 0.175, of at most 120000");
     CHECK(error_of("0\t-3\n2\t0\n").find("far.tsv:1:3: found \"-3\"") == 0);
-    CHECK(error_of("0\t1e3\n2\t0\n").find("far.tsv:1:3: found \"1e3\"") == 0);
+    CHECK(error_of("0;1,5\n2;0\n").find("far.tsv:1:3: found \"1,5\"") == 0);
+    CHECK(error_of("0\tinf\n2\t0\n").find("far.tsv:1:3: found \"inf\"") == 0);
     CHECK(error_of("0\t120001\n2\t0\n").find("far.tsv:1:3: ") == 0);
     CHECK(error_of("0\t.\n2\t0\n").find("far.tsv:1:3: ") == 0);
     CHECK(error_of("0\t1\n2\t0\n3\t4\n") ==
           "far.tsv:3:1: 3 rows of 2 cells, expected as many rows as cells");
-    CHECK(error_of("0\t1\n\n2\t0\n").find("far.tsv:2:1: ") == 0);
 }
 
 TEST_CASE("a row more than the most is refused", "[sim][latency]") {
@@ -108,7 +118,7 @@ TEST_CASE("a row that a file does not have is refused", "[sim][latency]") {
 TEST_CASE("two places that nobody measured are refused when hosts stand there", "[sim][latency]") {
     constexpr const char* gap = "0\t1\t2\n1\t0\t\n2\t-\t0\n";
     Regions all = regions_of("latency=file:far.tsv");
-    CHECK(attach(all, gap, 3).error().message.find("line 2, cell 3: not measured") !=
+    CHECK(attach(all, gap, 3).error().message.find("row 2, cell 3: not measured") !=
           std::string::npos);
     Regions some = regions_of("latency=file:far.tsv regions=1-2");
     CHECK(attach(some, gap, 3));

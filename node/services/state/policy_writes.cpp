@@ -1,5 +1,6 @@
 #include "node/services/state/policy_writes.hpp"
 
+#include "base/durations.hpp"
 #include "base/merge_patch.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service.hpp"
@@ -100,6 +101,16 @@ std::optional<Error> refusal_to_drop(const WriteStep& step, const Value& stored,
                 Changed::no};
     error.field = dropped.front().field;
     return error;
+}
+
+bool has_fractional_time(const Value& policy) {
+    if (const auto* rules = policy.as<Value::Map>()) {
+        return std::ranges::any_of(
+            *rules, [](const auto& rule) { return has_fractional_time(rule.second); });
+    }
+    const auto* text = policy.as<std::string>();
+    if (text == nullptr || text->find('.') == std::string::npos) return false;
+    return parse_duration(text->substr(text->find('/') + 1)).has_value();  // a rate is "10/1.5s"
 }
 
 void merge_into_policy(ServiceCalls& calls, CallId call, const WriteAsk& ask) {

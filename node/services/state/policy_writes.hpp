@@ -18,6 +18,9 @@ namespace starling::node {
 [[nodiscard]] std::optional<Error> refusal_to_drop(const WriteStep& step, const Value& stored,
                                                    const Value& next);
 
+// Whether a duration in it has a fraction, such as "1.5s". Nodes below level 17 cannot read one.
+[[nodiscard]] bool has_fractional_time(const Value& policy);
+
 // I2. Answers `call`. REQUIRES: the only step is a patch of the policy.
 void merge_into_policy(ServiceCalls& calls, CallId call, const WriteAsk& ask);
 

@@ -1,6 +1,7 @@
 // State service: the rules of the mesh, as writes meet them.
 #include "base/field_error.hpp"
 #include "base/mutant.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/state/policy_writes.hpp"
@@ -178,6 +179,11 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
     const auto next = Policy::parse(step.value);
     if (!next) return next.error();
     if (auto fault = added_rule_without_effect(step.value, stored)) return fault;
+    if (auto old = level_.refusal(level_17, gossip_); old && has_fractional_time(step.value)) {
+        old->message = "the policy has a duration with a fraction, so " + old->message;
+        old->hint = R"(write "1500ms" instead of "1.5s", or )" + old->hint;
+        return old;
+    }
     for (const auto& [name, place] : next->contracts()) {
         const std::string key = std::string(contract_prefix) + name;
         if (store_.agreed_version(key, turn.out) != 0) continue;

@@ -60,6 +60,7 @@ public:
           gossip_(cores.gossip),
           registers_(cores.quorum.registers()),
           verifier_(cores.verifier),
+          level_(cores.level),
           rules_(cores.rules),
           hooks_(cores.hooks),
           calls_(cores.calls),
@@ -210,6 +211,7 @@ private:
     const gossip::Gossip& gossip_;
     const quorum::Registers& registers_;
     const Verifier& verifier_;
+    const MeshLevel& level_;
     StandingRules& rules_;
     const WriteHooks& hooks_;
     ServiceCalls& calls_;

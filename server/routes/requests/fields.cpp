@@ -1,5 +1,6 @@
 #include "server/routes/requests/fields.hpp"
 
+#include "base/decimals.hpp"
 #include "base/field_error.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
@@ -136,6 +137,12 @@ std::uint64_t Fields::number(std::string_view key, std::uint64_t fallback, Range
 std::chrono::milliseconds Fields::duration(std::string_view key,
                                            std::chrono::milliseconds fallback) {
     constexpr std::uint64_t most = 366ULL * 24 * 3600 * 1000;
+    const Value& value = take(key);
+    const auto* text = value.as<std::string>();  // a query has nothing else
+    auto rounded = text == nullptr ? std::nullopt : scaled_decimal(*text, 1, most);
+    if (const auto* real = value.as<double>())
+        rounded = scaled_decimal(fmt::to_string(*real), 1, most);
+    if (rounded) return std::chrono::milliseconds(*rounded);
     return std::chrono::milliseconds(
         number(key, static_cast<std::uint64_t>(fallback.count()), {0, most}));
 }

@@ -1,4 +1,5 @@
 // A write of the policy drops no rule by accident, and merges keep the rules of others.
+#include "tests/node/calling_village.hpp"
 #include "tests/node/ruled_mesh.hpp"
 #include <starling/policy.hpp>
 
@@ -67,6 +68,16 @@ TEST_CASE("a write that drops a rule needs the version or force", "[node][rules]
     step.if_version = step.replace ? std::nullopt : std::optional(version);
     CHECK(mesh.write(1, "ann", step));
     CHECK(mesh.write(2, "ann", WriteStep::set("pay/drafts/may", 1)));
+}
+
+TEST_CASE("a duration with a fraction waits for level 17", "[node][rules]") {
+    const Value policy = GENERATE(record_rule("pay/", {{"ttl", "1.5h"}}),
+                                  Value(Map{{"skills", Map{{"a", Map{{"rate", "10/0.5s"}}}}}}));
+    const WriteAsk write{{WriteStep::set(key, policy)}};
+    CallingVillage old(3, {protocol, protocol});
+    CHECK(old.error(0, write).name == "upgrade_needed");
+    CHECK(old.result(0, WriteAsk{{WriteStep::set(key, record_rule("a.b/", {{"owners", "a.b"}}))}}));
+    CHECK(CallingVillage(3).result(0, write));
 }
 
 TEST_CASE("concurrent merges all take effect, and a repetition writes nothing", "[node][rules]") {
