@@ -315,7 +315,10 @@ bool Ledger::end_watch(Inquiry& inquiry, bool partial) {
 
 void Ledger::on_tick(Moment now, Effects& out) {
     while (const auto request = timers_.take_due(now.boot_time)) {
-        if (inquiries_.at(*request).resting) {
+        const Inquiry& inquiry = inquiries_.at(*request);
+        const NodeId& self = members_.self();
+        // If even its own response is late, this node has stalled, so the others get more time.
+        if (inquiry.resting || (inquiry.asked.contains(self) && !inquiry.answered.contains(self))) {
             ask_around(*request, now, out);
         } else {
             end(*request, now);

@@ -51,7 +51,7 @@ void GraphService::look_up(CallId call, std::size_t place, bool as_key) {
         if (exists && as_key) offering->second.ask.task.after[place] = word_for_key(name);
         if (exists) return on_found(call, turn);
         Error error = task ? needs_key("`after`, which names " + name + ",") : task.error();
-        if (is_unknown) error = no_such_task(auction::cut_text(name), false).error;
+        if (is_unknown) error = no_such_task(auction::cut_text(name)).error;
         turn.out.answer(call, Failed{std::move(error)});
         offers_.erase(offering);
     };

@@ -59,7 +59,7 @@ void TaskService::on(CallId call, const TaskReplayAsk& ask, const Turn& turn) {
 
 void TaskService::read_replay(auction::Shown shown, const Turn& turn) {
     const auto refuse = [&](const Failed& failure) { turn.out.answer(shown.call, failure); };
-    if (!shown.view) return refuse(task_not_shown(shown.task.hex(), shown.partial, gossip_));
+    if (!shown.view) return refuse(task_not_shown(shown.task.hex(), may_exist(shown), gossip_));
     if (shown.view->state == TaskState::done || shown.view->state == TaskState::cancelled) {
         return refuse(
             task_failure(ErrorCode::not_found, "task_not_found",
@@ -168,7 +168,7 @@ void TaskService::tell_output_place(const auction::Shown& shown, const Turn& tur
 
 void TaskService::tell_peeked(const auction::Shown& shown, const Turn& turn) {
     if (!shown.view && shown.by_majority) {
-        return turn.out.answer(shown.call, no_such_task(shown.task.hex(), false));
+        return turn.out.answer(shown.call, no_such_task(shown.task.hex()));
     }
     if (!shown.view) {
         return turn.out.answer(shown.call, task_failure(ErrorCode::no_quorum, "no_quorum",

@@ -252,11 +252,13 @@ bool TaskService::continues_lookup(CallId call, Wanted wanted, bool partial, con
     const auto lookup = lookups_.find(call);
     if (lookup == lookups_.end()) return false;
     if (std::exchange(lookup->second.may_be_key, false)) {
+        lookup->second.may_be_id = partial;
         ask_custodians(call, task_of_key(lookup->second.word), wanted, turn);
     } else if (wanted == Wanted::output && partial) {
         return false;
     } else if (wanted != Wanted::watch || !looks_again(call, partial, turn.now.boot_time)) {
-        turn.out.answer(call, task_not_shown(lookup->second.word, partial, gossip_));
+        const bool is_in_doubt = partial || lookup->second.may_be_id;
+        turn.out.answer(call, task_not_shown(lookup->second.word, is_in_doubt, gossip_));
         on_call_ended(call);
     }
     return true;
@@ -403,7 +405,7 @@ void TaskService::tell_shown(const Turn& turn) {
         if (found == shows_.end()) continue;
         const Wanted wanted = found->second;
         shows_.erase(found);
-        if (!shown.view && continues_lookup(shown.call, wanted, shown.partial, turn)) continue;
+        if (!shown.view && continues_lookup(shown.call, wanted, may_exist(shown), turn)) continue;
         lookups_.erase(shown.call);
         const auto named = named_steps_.extract(shown.call);
         const std::string step = named ? named.mapped() : std::string();
@@ -437,7 +439,7 @@ void TaskService::tell_shown(const Turn& turn) {
             const bool is_known = shown.view && !right;
             turn.out.answer(shown.call,
                             is_known ? not_dead_as_shown(shown)
-                                     : task_not_shown(shown.task.hex(), shown.partial, gossip_));
+                                     : task_not_shown(shown.task.hex(), may_exist(shown), gossip_));
             continue;
         }
         if (acts && step.empty()) {

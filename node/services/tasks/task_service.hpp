@@ -145,6 +145,7 @@ private:
         std::string reason;       // of a cancellation
         bool may_be_key = false;  // the word is being tried as an id
         bool shelves = false;     // the cancellation does
+        bool may_be_id = false;   // too few nodes responded when it was tried as an id
     };
 
     struct Watching {

@@ -67,7 +67,7 @@ void TaskService::on(CallId call, const SpendingAsk& ask, const Turn& turn) {
 void TaskService::tell_spending(const auction::Shown& shown, const Turn& turn) const {
     if (!shown.view) {
         return turn.out.answer(shown.call,
-                               task_not_shown(shown.task.hex(), shown.partial, gossip_));
+                               task_not_shown(shown.task.hex(), may_exist(shown), gossip_));
     }
     const auction::TaskView& view = *shown.view;
     std::uint64_t end_ms = auction::is_final(view.state) ? view.finished_ms : 0;

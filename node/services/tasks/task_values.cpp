@@ -235,18 +235,24 @@ Failed task_failure(ErrorCode code, std::string name, std::string message, std::
     return {Error{code, std::move(name), std::move(message), std::move(hint), changed}};
 }
 
-Failed no_such_task(const std::string& word, bool partial) {
+Failed no_such_task(const std::string& word) {
     return task_failure(ErrorCode::not_found, "task_not_found", "no task has the id or key " + word,
-                        partial ? "some task replicas did not respond: try again when they are back"
-                                : "list tasks with starling task ls; a finished task goes after 24 "
-                                  "h by default, or when its pool is full");
+                        "list tasks with starling task ls; a finished task goes after 24 h by "
+                        "default, or when its pool is full");
 }
 
-Failed task_not_shown(const std::string& word, bool partial, const gossip::Gossip& gossip) {
-    Failed failed = no_such_task(word, partial);
+bool may_exist(const auction::Shown& shown) {
+    return shown.partial && !shown.by_majority;
+}
+
+Failed task_not_shown(const std::string& word, bool is_in_doubt, const gossip::Gossip& gossip) {
+    Failed failed = is_in_doubt ? task_failure(ErrorCode::no_quorum, "no_quorum", "",
+                                               "some task replicas did not respond: check starling "
+                                               "members, and try again")
+                                : no_such_task(word);
     Error& error = failed.error;
     const std::string offline = offline_members_text(gossip);
-    if (partial || !offline.empty())
+    if (is_in_doubt || !offline.empty())
         error.message = "no node that responded has a task with the id or key " + word;
     if (!offline.empty()) {
         error.message += "; these members are offline and may have it: " + offline;

@@ -14,9 +14,12 @@ namespace starling::node {
 
 [[nodiscard]] Failed task_failure(ErrorCode code, std::string name, std::string message,
                                   std::string hint, Changed changed = Changed::no);
-[[nodiscard]] Failed no_such_task(const std::string& word, bool partial);
-// As no_such_task(), but it names the offline members, which may be a task's only replicas.
-[[nodiscard]] Failed task_not_shown(const std::string& word, bool partial,
+[[nodiscard]] Failed no_such_task(const std::string& word);
+// Whether a task that a lookup has not found may be at a node that did not respond.
+[[nodiscard]] bool may_exist(const auction::Shown& shown);
+// `no_quorum` if the lookup is in doubt, and otherwise as no_such_task(). Both name the offline
+// members, which may be a task's only replicas.
+[[nodiscard]] Failed task_not_shown(const std::string& word, bool is_in_doubt,
                                     const gossip::Gossip& gossip);
 [[nodiscard]] Failed invalid_offer(auction::SpecFault fault);
 // The error for a task that is done and has no result here. `cause` is what the auctions said.

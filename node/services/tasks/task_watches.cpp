@@ -87,7 +87,7 @@ void TaskService::tell_watched(const auction::Shown& shown, const Turn& turn) {
     if (!shown.view) {
         const bool may_return = !watch.task.is_zero() && shown.partial && !is_overdue;
         if (may_return) return polls_.set(shown.call, now + longest_poll);
-        return answer(task_not_shown(shown.task.hex(), shown.partial, gossip_));
+        return answer(task_not_shown(shown.task.hex(), may_exist(shown), gossip_));
     }
     watch.task = shown.task;
     const TaskInfo info = shown_info(shown);

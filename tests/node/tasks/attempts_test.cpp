@@ -299,6 +299,27 @@ TEST_CASE("a task is found by a key that looks like an id", "[node][attempts]") 
           "task_not_found");
 }
 
+TEST_CASE("a lookup that too few replicas answer does not say that the task is missing",
+          "[node][attempts]") {
+    Mesh mesh;
+    mesh.drops = [](std::size_t from, std::size_t to, Kind kind) {
+        return kind == Kind::query_answer && from != to;
+    };
+    const std::string word = GENERATE(std::string("a"), std::string(32, 'a'));
+    CHECK(mesh.ask<TaskInfo>(1, TaskShowAsk{word}).error().name == "no_quorum");
+    mesh.drops = {};
+    CHECK(mesh.ask<TaskInfo>(1, TaskShowAsk{word}).error().name == "task_not_found");
+}
+
+TEST_CASE("a lookup outlasts a stall that delays the node's own response", "[node][attempts]") {
+    Mesh mesh;
+    const std::string id = mesh.await<TaskInfo>(mesh.start_task({.key = "a"}))->id;
+    mesh.delays = [](std::size_t /*from*/, std::size_t /*to*/, Kind kind) {
+        return kind == Kind::query_answer ? Duration(5s) : Duration();
+    };
+    CHECK(mesh.ask<TaskInfo>(1, TaskShowAsk{"a"}).value().id == id);
+}
+
 TEST_CASE("an offer without a quorum is answered after five seconds", "[node][attempts]") {
     Mesh mesh;
     mesh.deaf = {1, 2};
