@@ -74,6 +74,7 @@ target_sources(starling_cli_core PRIVATE
   exec/lease_run.cpp
   exec/leased_child.cpp
   exec/lock_leases.cpp
+  exec/process_tree.cpp
   exec/program_build.cpp
   exec/programs.cpp
   exec/results.cpp

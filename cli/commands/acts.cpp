@@ -73,22 +73,22 @@ Result<Exit> carry_out_act(const Invocation& call, const HttpClient& client,
          traceparent_variable(begun)},
         keeper, signals);
     if (end && end->lost) return verdict_of(*end, "act/" + call.words[0], words.front());
-    constexpr int signalled = 128;
-    if (end && (end->asked_to || end->code > signalled)) {
-        // The act stays unfinished. The next command must find its lease free.
+    if (end && (end->asked_to || end->code != 0)) {
+        // The program may have had an effect, so the act stays unfinished. The next command must
+        // find its lease free.
         const std::string lease = "act/" + call.words[0];
         static_cast<void>(client.post("/v1/leases/" + percent_encoded(lease) + "/release",
                                       Value::Map{{"fence", keeper.fence()}}));
         return verdict_of(*end, lease, words.front());
     }
-    const bool is_done = end && end->code == 0;
+    const bool is_done = end.has_value();
     const auto written = post_act_end(call, client,
                                       {{"id", at(begun, "id")},
                                        {"changes", is_done ? std::move(changes) : Value()},
                                        {"failed", !is_done},
                                        {"write_id", call.text("id")}});
     if (!end) return tl::unexpected(end.error());
-    if (is_done && !written) return tl::unexpected(written.error());
+    if (!written) return tl::unexpected(written.error());
     return verdict_of(*end, "act/" + call.words[0], words.front());
 }
 
@@ -186,13 +186,10 @@ const std::vector<Command> act_table{
      .notes =
          "The policy is checked first. Exit code 5 means that another agent has priority or owns "
          "the field, and the program did not run; or that another process or a transaction changed "
-         "a "
-         "--set field during the run (error conflict), so nothing is written and the act is shown "
-         "as "
-         "unfinished. Exit code 1: the program failed, and nothing is written. The environment has "
-         "STARLING_RECORD (the value as JSON) and STARLING_FENCE. If this machine is partitioned "
-         "for 6 s, the program is signalled to stop and the act is shown as unfinished. So is an "
-         "act that a signal interrupts.",
+         "a --set field during the run (error conflict). Exit code 1 means that the program "
+         "failed. If this machine is partitioned for 6 s, the program is signalled to stop. An "
+         "act that began and did not succeed writes nothing, and is shown as unfinished. The "
+         "environment has STARLING_RECORD (the value as JSON) and STARLING_FENCE.",
      .run = act},
     {.name = "activity",
      .group = "state",

@@ -115,10 +115,10 @@ const std::vector<Command> lease_table{
      .examples = {"starling lease run nightly -- sh backup.sh",
                   "starling lease run deploy --wait 10m -- make deploy"},
      .notes = "The environment has STARLING_FENCE, a fencing token that increases with each "
-              "holder. The lease is renewed while the program runs, is released when it exits, and "
-              "survives a node restart. If the lease is lost, the program receives SIGTERM, then "
-              "SIGKILL 2 s later. Exit code 5: the lease has another holder, and the program did "
-              "not run; 1: the program failed, and the message has its exit code.",
+              "holder. The lease is renewed until the program and all processes that it started "
+              "have exited, and survives a node restart. If the lease is lost, they receive "
+              "SIGTERM, then SIGKILL 2 s later. Exit code 5: the lease has another holder, and the "
+              "program did not run; 1: the program failed, and the message has its exit code.",
      .run = lease_run},
     {.name = "lease acquire",
      .group = "agreement",

@@ -19,7 +19,7 @@ constexpr int asked_every_ms = 50;
 
 // One guard serves all programs of this process. It starts with the first of them.
 const GroupGuard& program_guard() {
-    static const GroupGuard guard(GroupGuard::Files::closed);
+    static const GroupGuard guard;
     return guard;
 }
 

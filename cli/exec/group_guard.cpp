@@ -14,13 +14,13 @@ namespace {
 constexpr std::size_t guarded_groups_max = 4096;  // at one time; further ones are not guarded
 
 // Runs after fork in a process with threads, so it makes only async-signal-safe calls.
-[[noreturn]] void guard_groups(const Pipe& ends, GroupGuard::Files files) {
+[[noreturn]] void guard_groups(const Pipe& ends) {
     sigset_t all{};
     ::sigfillset(&all);
     ::pthread_sigmask(SIG_SETMASK, &all, nullptr);
     ::close(ends.in.get());
     ::dup2(ends.out.get(), STDIN_FILENO);
-    if (files == GroupGuard::Files::closed) ::closefrom(STDIN_FILENO + 1);
+    ::closefrom(STDIN_FILENO + 1);
     std::array<pid_t, guarded_groups_max> groups{};
     pid_t change = 0;
     while (::read(STDIN_FILENO, &change, sizeof change) > 0) {
@@ -35,11 +35,11 @@ constexpr std::size_t guarded_groups_max = 4096;  // at one time; further ones a
 
 }  // namespace
 
-GroupGuard::GroupGuard(Files files) {
+GroupGuard::GroupGuard() {
     auto ends = make_pipe();
     if (!ends) return;
     const pid_t pid = ::fork();
-    if (pid == 0) guard_groups(*ends, files);
+    if (pid == 0) guard_groups(*ends);
     if (pid < 0) return;
     ::setpgid(pid, pid);  // it must survive a signal to this process's group
     guard_ = Child(pid);

@@ -13,16 +13,11 @@
 
 #include <sys/types.h>
 
-#include <cstdint>
-
 namespace starling::cli {
 
 class GroupGuard {
 public:
-    // With `inherited`, the connections of this process stay open until the groups are killed.
-    enum class Files : std::uint8_t { closed, inherited };
-
-    explicit GroupGuard(Files files);
+    GroupGuard();
 
     void add(pid_t group) const { send(group); }
 

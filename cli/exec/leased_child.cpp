@@ -1,7 +1,6 @@
 #include "cli/exec/leased_child.hpp"
 
-#include "cli/exec/child.hpp"
-#include "cli/exec/group_guard.hpp"
+#include "cli/exec/process_tree.hpp"
 #include "cli/exec/programs.hpp"
 #include "cli/task_steps/run_log.hpp"
 #include "server/common/descriptor.hpp"
@@ -9,7 +8,6 @@
 
 #include <fmt/format.h>
 #include <poll.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -25,9 +23,9 @@ using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 using Clock = std::chrono::steady_clock;
 
-// Until the program ended.
-TenantEnd watch_over(Child& tenant, bool at_terminal, const LeaseKeeper& keeper,
-                     const Signals& signals) {
+// Returns when the program and all that it has started have ended.
+TenantEnd watch_over(ProcessTree& tree, const LeaseKeeper& keeper, const Signals& signals) {
+    Child& tenant = tree.reaper();
     TenantEnd end;
     std::optional<Clock::time_point> kill_at;
     while (true) {
@@ -41,15 +39,14 @@ TenantEnd watch_over(Child& tenant, bool at_terminal, const LeaseKeeper& keeper,
         if (polled[1].revents != 0) keeper.take_news();
         while (const auto number = signals.take()) {
             end.asked_to = true;
-            // The terminal sends Ctrl-C to the whole group.
-            if (!at_terminal || *number != SIGINT) tenant.signal(*number);
+            tree.signal(*number);
         }
         if (!end.lost && keeper.is_lost()) {
             end.lost = true;
             kill_at = Clock::now() + Programs::grace;
-            tenant.signal(SIGTERM);
+            tree.signal(SIGTERM);
         } else if (kill_at && Clock::now() >= *kill_at) {
-            tenant.signal(SIGKILL);
+            tree.signal(SIGKILL);
             kill_at = Clock::now() + Programs::grace;
         }
     }
@@ -76,15 +73,9 @@ Result<TenantEnd> run_tenant(const std::vector<std::string>& words,
                              const std::vector<std::string>& variables, const LeaseKeeper& keeper,
                              const Signals& signals) {
     const auto pin = RunLog::pin();  // a suspension would release the lease
-    // At a terminal the program stays in this process's group, so that Ctrl-C and Ctrl-Z reach it.
-    const bool at_terminal = ::isatty(STDIN_FILENO) == 1;
-    Child tenant = Child::start(words, variables, {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO},
-                                at_terminal ? Child::Group::inherited : Child::Group::own);
-    if (!tenant.is_running()) return tl::unexpected(system_error("fork", words[0], errno));
-    // The guard inherits the connection, so the node releases the lease only after the kill.
-    std::optional<GroupGuard> guard;
-    if (!at_terminal) guard.emplace(GroupGuard::Files::inherited).add(tenant.pid());
-    return watch_over(tenant, at_terminal, keeper, signals);
+    ProcessTree tree(words, variables);
+    if (!tree.reaper().is_running()) return tl::unexpected(system_error("fork", words[0], errno));
+    return watch_over(tree, keeper, signals);
 }
 
 Result<Exit> verdict_of(const TenantEnd& end, const std::string& lease,

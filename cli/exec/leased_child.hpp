@@ -3,7 +3,8 @@
 //   lease granted ──> program ──ended──> whoever ran it goes on
 //                       └── lease lost: SIGTERM, SIGKILL 2 s later
 //
-// The program has this process's terminal, input and output, and ends with it.  Not thread safe.
+// The program has this process's terminal, input and output, and ends with it. All processes that
+// it starts count as the program (process_tree.hpp).  Not thread safe.
 #pragma once
 
 #include "cli/exec/lease_keeper.hpp"

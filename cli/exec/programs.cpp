@@ -144,7 +144,9 @@ Result<std::vector<std::string>> Programs::check(std::vector<std::string> words)
     if (!path_of(program).empty()) return words;
     return failure(ErrorCode::invalid, "program_missing",
                    printable(program) + " is not an executable file, here or on PATH",
-                   "check the path and its permissions");
+                   program.ends_with(".py")
+                       ? "put python3 before a script; an Agent runs with python -m starling run"
+                       : "check the path and its permissions");
 }
 
 Child Programs::start(const std::array<int, 3>& files, const std::vector<std::string>& variables) {

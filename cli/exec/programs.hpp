@@ -12,6 +12,7 @@
 #pragma once
 
 #include "cli/exec/child.hpp"
+#include "server/common/catalogue.hpp"
 #include "server/common/descriptor.hpp"
 #include <starling/error.hpp>
 
@@ -30,7 +31,7 @@
 namespace starling::cli {
 
 // The exit code of a program that cannot do its work now. It may print a delay, such as 30s.
-inline constexpr int exit_retry = 75;
+inline constexpr int exit_retry = static_cast<int>(Exit::retry_later);
 
 struct ProgramEnd {
     enum class How : std::uint8_t {

@@ -130,18 +130,24 @@ void make_room_for_programs() {
     ::setrlimit(RLIMIT_NOFILE, &limit);
 }
 
+Error nothing_to_serve(const Invocation& call) {
+    const std::string& word = call.words.back();
+    const bool is_python = word.ends_with(".py") || word.find(':') != std::string::npos;
+    return {ErrorCode::invalid, "missing_argument",
+            "--skill, --on, --on-mail, --vote or --on-conflict is missing",
+            is_python ? "for a Python agent: python -m starling run " + shell_word(printable(word))
+                      : "starling help run",
+            Changed::no};
+}
+
 Result<Exit> run(const Invocation& call, Terminal& terminal) {
     if (answers_consultations(call)) return run_consultations(call, terminal);
     if (call.has("on") || call.has("on-mail")) return run_events(call, terminal);
+    if (!call.has("skill")) return tl::unexpected(nothing_to_serve(call));
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     const auto slots = call.number("slots", 1, 256);
     if (!slots) return tl::unexpected(slots.error());
-    if (!call.has("skill")) {
-        return failure(ErrorCode::invalid, "missing_argument",
-                       "--skill, --on, --on-mail, --vote or --on-conflict is missing",
-                       "starling help run");
-    }
     const auto limit = duration_option(call, "run-limit");
     if (!limit) return tl::unexpected(limit.error());
     const auto grace = duration_option(call, "grace", true);

@@ -41,6 +41,8 @@ starling_script_test(run_events LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run_events_test.py)
 starling_script_test(http_clients LABELS cluster TIMEOUT 400
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/clients_test.py)
+starling_script_test(process_tree LABELS cluster TIMEOUT 180
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/process_tree_test.py)
 starling_script_test(leases LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/leases_test.py)
 starling_script_test(locks LABELS cluster TIMEOUT 180

@@ -188,7 +188,8 @@ class Locks(unittest.TestCase):
         act.wait(PATIENCE)
         finish(act)
         self.assertEqual(self.unfinished("account/signal"), ["stopped"])
-        for script, unfinished in (("kill -9 $$", ["ends"]), ("exit 3", [])):
+        endings = (("kill -9 $$", ["ends"]), ("exit 3", ["ends", "ends"]), ("true", []))
+        for script, unfinished in endings:
             self.command("act", "account/signal", "ends", "--", "sh", "-c", script)
             self.assertEqual(self.unfinished("account/signal"), unfinished)
 
