@@ -4,7 +4,7 @@
 #include "server/common/words.hpp"
 #include <starling/text_file.hpp>
 
-#include <boost/program_options.hpp>
+#include <boost/algorithm/string/trim.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -13,18 +13,6 @@
 
 namespace starling::cli {
 namespace {
-
-namespace po = boost::program_options;
-
-// What may stand in the file: the command's own options, without the one that names the file.
-po::options_description described(const Command& command) {
-    po::options_description description;
-    for (const Option& option : command.options) {
-        if (option.name == config_option) continue;
-        description.add_options()(std::string(option.name).c_str(), po::value<std::string>());
-    }
-    return description;
-}
 
 std::string unknown_key(const Command& command, const std::string& key) {
     std::vector<std::string> names;
@@ -50,30 +38,34 @@ bool is_quoted(const std::string& value) {
            (value.front() == '"' || value.front() == '\'');
 }
 
-// The values of one line, or why it is none.
-Result<std::vector<po::option>> values_in(const Command& command,
-                                          const po::options_description& description,
-                                          const std::string& line) {
-    const auto refused = [](const std::string& why) {
-        return failure(ErrorCode::invalid, "config_malformed", why, "");
-    };
-    const auto first = line.find_first_not_of(" \t\r");
-    if (first != std::string::npos && line[first] == '[') {
-        return refused("sections are not supported; write one KEY = VALUE per line");
-    }
-    const auto separator = line.find_first_of("=:#");
+// As in a shell, a # inside a word begins no comment. A path or a name may contain one.
+std::string without_comment(const std::string& line) {
+    std::size_t at = line.find('#');
+    while (at != std::string::npos && at > 0 && line[at - 1] != ' ' && line[at - 1] != '\t')
+        at = line.find('#', at + 1);
+    return boost::trim_copy(line.substr(0, at));
+}
+
+// Adds the value of a line. Returns the fault of the line, or an empty text.
+std::string add_config_line(const Command& command, const std::string& line, ConfigValues& values) {
+    if (line.empty()) return {};
+    if (line.front() == '[') return "sections are not supported; write one KEY = VALUE per line";
+    const std::size_t separator = line.find_first_of("=:");
     if (separator != std::string::npos && line[separator] == ':' &&
         (separator + 1 == line.size() || line[separator + 1] == ' ')) {
-        return refused("expected KEY = VALUE; this looks like YAML or JSON");
+        return "expected KEY = VALUE; this looks like YAML or JSON";
     }
-    std::istringstream text(line);
-    try {
-        return po::parse_config_file(text, description).options;
-    } catch (const po::unknown_option& error) {
-        return refused(unknown_key(command, error.get_option_name()));
-    } catch (const po::error&) {
-        return refused("expected KEY = VALUE");
-    }
+    const std::size_t sign = line.find('=');
+    if (sign == std::string::npos) return "expected KEY = VALUE";
+    const std::string key = boost::trim_copy(line.substr(0, sign));
+    const std::string value = boost::trim_copy(line.substr(sign + 1));
+    const auto option = std::ranges::find(command.options, key, &Option::name);
+    if (option == command.options.end() || key == config_option) return unknown_key(command, key);
+    auto& kept = values[key];
+    if (!kept.empty() && !option->repeats) return key + " appears twice";
+    if (!option->value.empty() && is_quoted(value)) return key + ": write the value without quotes";
+    kept.push_back(value);
+    return {};
 }
 
 }  // namespace
@@ -82,28 +74,16 @@ Result<ConfigValues> read_config(const Command& command, const std::string& path
     const auto text = read_text_file(path).and_then(
         [&](const std::string& bytes) { return written_text(bytes, path); });
     if (!text) return tl::unexpected(text.error());
-    const po::options_description description = described(command);
     ConfigValues values;
     std::istringstream lines(*text);
     std::string line;
     for (std::size_t number = 1; std::getline(lines, line); ++number) {
-        const auto found = values_in(command, description, with_plain_blanks(line));
-        const auto refused = [&](const std::string& why) {
-            return failure(ErrorCode::invalid, "config_malformed",
-                           fmt::format("{}:{}: {}", printable(path), number, why),
-                           fmt::format("starling help {}", command.name));
-        };
-        if (!found) return refused(found.error().message);
-        for (const po::option& each : *found) {
-            const auto option = std::ranges::find(command.options, each.string_key, &Option::name);
-            auto& kept = values[each.string_key];
-            if (!kept.empty() && !option->repeats)
-                return refused(each.string_key + " appears twice");
-            if (!option->value.empty() && is_quoted(each.value.at(0))) {
-                return refused(each.string_key + ": write the value without quotes");
-            }
-            kept.push_back(each.value.at(0));
-        }
+        const std::string fault =
+            add_config_line(command, without_comment(with_plain_blanks(line)), values);
+        if (fault.empty()) continue;
+        return failure(ErrorCode::invalid, "config_malformed",
+                       fmt::format("{}:{}: {}", printable(path), number, fault),
+                       fmt::format("starling help {}", command.name));
     }
     return values;
 }

@@ -57,6 +57,10 @@ std::span<const Guess> guesses() {
          "starling node logs to standard error or --log-file; starling dev writes a log file for "
          "each node below its data directory; starling event tail prints events"},
         {{"recover"}, "mesh recover"},
+        {{"replay"},
+         {},
+         "python -m starling replay MODULE:AGENT checks new Python code against running tasks; "
+         "starling sim replay repeats a simulation"},
     };
     return all;
 }

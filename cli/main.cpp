@@ -45,9 +45,19 @@ Format format_asked(const std::vector<std::string>& arguments) {
     return std::ranges::find(arguments, "--json") == arguments.end() ? Format::text : Format::json;
 }
 
+// A script of `starling run` usually ends with the code of its failed command. An overloaded node
+// or a missing quorum is no fault of its work, which any other code would dead-letter.
+bool should_retry_later(const Error& error) {
+    const auto is_set = [](const char* name) {
+        return !environment_value(name).value_or("").empty();
+    };
+    return (error.code == ErrorCode::overloaded || error.code == ErrorCode::no_quorum) &&
+           (is_set("STARLING_TASK_ID") || is_set("STARLING_EVENT_ID"));
+}
+
 int failed(const Error& error, Terminal& terminal) {
     terminal.error(error);
-    return static_cast<int>(entry_of(error).exit);
+    return static_cast<int>(should_retry_later(error) ? Exit::retry_later : entry_of(error).exit);
 }
 
 // head -1 has its line and ended: nothing went wrong.

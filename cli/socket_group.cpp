@@ -16,7 +16,9 @@
 
 namespace starling::cli {
 
-Result<SocketGroup> SocketGroup::find(const std::string& name) {
+Result<SocketGroup> SocketGroup::of(const Invocation& call) {
+    if (!call.has("socket-group")) return SocketGroup();
+    const std::string name = call.text("socket-group");
     group entry{};
     group* found = nullptr;
     std::vector<char> buffer(1024 * 1024);  // it holds the names of all members
@@ -29,14 +31,6 @@ Result<SocketGroup> SocketGroup::find(const std::string& name) {
     return failure(ErrorCode::invalid, "bad_option",
                    fmt::format("--socket-group {}: there is no such group", printable(name)),
                    "create it with groupadd, or give its number");
-}
-
-Result<SocketGroup> SocketGroup::prepared(const Invocation& call, const std::string& socket) {
-    if (!call.has("socket-group")) return SocketGroup();
-    auto found = find(call.text("socket-group"));
-    if (!found) return found;
-    if (auto done = found->prepare(socket); !done) return tl::unexpected(done.error());
-    return found;
 }
 
 Result<void> SocketGroup::give(const std::string& path, mode_t mode) const {

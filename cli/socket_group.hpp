@@ -23,9 +23,8 @@ public:
     // No group: prepare() and share() do nothing.
     SocketGroup() = default;
 
-    // The group of --socket-group, by name or number, after prepare(). Error: bad_option.
-    [[nodiscard]] static Result<SocketGroup> prepared(const Invocation& call,
-                                                      const std::string& socket);
+    // The group of --socket-group, by name or number. Error: bad_option.
+    [[nodiscard]] static Result<SocketGroup> of(const Invocation& call);
 
     // Before the socket exists: creates its directory with the group and mode 0750 if that is
     // missing, and checks that the group may enter each directory above the socket. Errors:
@@ -38,7 +37,6 @@ public:
 private:
     SocketGroup(std::string name, gid_t id) : name_(std::move(name)), id_(id) {}
 
-    [[nodiscard]] static Result<SocketGroup> find(const std::string& name);
     [[nodiscard]] Result<void> give(const std::string& path, mode_t mode) const;
 
     std::string name_;

@@ -3,6 +3,7 @@
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
+#include "server/http/json_meter.hpp"
 
 #include <boost/algorithm/string/replace.hpp>
 
@@ -40,6 +41,13 @@ Value simple_value(std::string_view core, std::string_view word) {
 
 }  // namespace
 
+Result<Value> measured_json(std::string_view text, JsonParts parts) {
+    JsonMeter meter(false);
+    if (parts == JsonParts::one) meter.feed("[");
+    meter.feed(text);
+    return meter.is_too_long() ? tl::unexpected(json_value_too_long()) : json_value(text);
+}
+
 Result<Value> typed_value(std::string_view word, WordType type) {
     if (type == WordType::bytes) return Value::Bytes(word.begin(), word.end());
     if (first_broken(word) != std::string_view::npos) {
@@ -48,11 +56,12 @@ Result<Value> typed_value(std::string_view word, WordType type) {
         return tl::unexpected(std::move(error));
     }
     if (type == WordType::text) return Value(std::string(word));
-    if (type == WordType::json) return json_value(word);
+    if (type == WordType::json) return measured_json(word);
     const std::string_view core = core_of(word);
     if (!begins_like_json(core)) return simple_value(core, word);
-    auto value = json_value(word);
-    if (!value) value.error().hint += "; --text stores it as a string";
+    auto value = measured_json(word);
+    if (!value && value.error().name != "value_too_long")
+        value.error().hint += "; --text stores it as a string";
     return value;
 }
 
@@ -79,7 +88,7 @@ Result<std::string> written_text(const std::string& path) {
 Result<Value> written_json(const std::string& path) {
     const auto text = written_text(path);
     if (!text) return tl::unexpected(text.error());
-    auto document = json_value(*text);
+    auto document = measured_json(*text, JsonParts::members);
     if (document) return document;
     Error& error = document.error();
     if (error.name == "json_malformed") error.hint += "; comments, YAML and Markdown are not JSON";

@@ -22,6 +22,13 @@ namespace starling::cli {
 
 enum class WordType : std::uint8_t { as_it_looks, text, json, bytes };
 
+// What must fit into one value: the whole document, or each of its members.
+enum class JsonParts : std::uint8_t { one, members };
+
+// Like json_value(), but it refuses a value that is far too long before it parses the text. A list
+// of small numbers would take a hundred times its size in memory. Error: value_too_long.
+[[nodiscard]] Result<Value> measured_json(std::string_view text, JsonParts parts = JsonParts::one);
+
 // json_malformed, number_inexact; text_not_utf8 unless bytes are wanted.
 [[nodiscard]] Result<Value> typed_value(std::string_view word,
                                         WordType type = WordType::as_it_looks);

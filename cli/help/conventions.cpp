@@ -16,6 +16,7 @@ constexpr auto exits = std::to_array<ExitMeaning>({
     {Exit::no_bidder, "a task was dead-lettered"},
     {Exit::not_permitted, "denied by a key, file permissions or the policy"},
     {Exit::invariant_broken, "a simulated run violated an invariant"},
+    {Exit::retry_later, "in a program of starling run: the node is overloaded or has no quorum"},
     {Exit::interrupted, "the command was interrupted"},
 });
 

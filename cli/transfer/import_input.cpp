@@ -3,6 +3,7 @@
 #include "base/characters.hpp"
 #include "base/hash.hpp"
 #include "base/value_codec.hpp"
+#include "cli/typed.hpp"
 #include "server/common/json.hpp"
 #include "server/routes/state/key_record_json.hpp"
 #include <starling/transfer.hpp>
@@ -21,7 +22,7 @@ constexpr std::string_view import_forms =
     "records on lines, and jq -c '.[]' FILE those of a list";
 
 Result<Value> import_document(std::string_view text) {
-    auto document = json_value(text);
+    auto document = measured_json(text, JsonParts::members);
     if (document || document.error().name != "json_malformed") return document;
     const bool is_not_finite = text.find("NaN") != text.npos || text.find("Infinity") != text.npos;
     document.error().hint =
@@ -132,7 +133,7 @@ Result<std::optional<Value>> ImportInput::only_document() {
         if (!line) return tl::unexpected(line.error());
         if (first) return std::nullopt;
         if (text.empty()) {
-            if (auto alone = json_value(**line)) first = std::move(*alone);
+            if (auto alone = import_document(**line)) first = std::move(*alone);
         }
         text.append(lines_.number() - number, '\n').append(**line);
         number = lines_.number();

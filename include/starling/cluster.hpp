@@ -27,4 +27,11 @@ namespace starling {
 // this task under Slurm. Error bad_peers.
 [[nodiscard]] STARLING_EXPORT Result<std::string> node_directory(const Options& options);
 
+namespace detail {
+
+// What Node::open refuses in these options before it creates a file or contacts a peer.
+[[nodiscard]] STARLING_EXPORT Result<void> check_options(const Options& options);
+
+}  // namespace detail
+
 }  // namespace starling

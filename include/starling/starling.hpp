@@ -7,8 +7,7 @@
 //     auto members = node->members().wait();
 //
 // Link with starling::starling.  The headers need only the standard library and tl/expected.hpp.
-// Include typed.hpp and co_task.hpp yourself: their conversions to Value could make the overloads
-// of an existing program ambiguous.
+// For coroutines, also include co_task.hpp.
 #pragma once
 
 #include <starling/act.hpp>
@@ -71,6 +70,7 @@
 #include <starling/trace.hpp>
 #include <starling/transaction.hpp>
 #include <starling/transfer.hpp>
+#include <starling/typed.hpp>
 #include <starling/upgrade.hpp>
 #include <starling/value.hpp>
 #include <starling/value_stream.hpp>

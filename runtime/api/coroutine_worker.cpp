@@ -106,6 +106,14 @@ co::Async<Result<Value>> try_in_job(Ctx& c, StepCoroutine& function, StepTry att
     co_return co_await shielded(job);
 }
 
+// A node that is overloaded or lacks a quorum is no fault of the task, so that uses no attempt.
+RunFailure run_failure_of(const Error& error) {
+    RunFailure failure{.reason = error.message};
+    if (error.code == ErrorCode::overloaded || error.code == ErrorCode::no_quorum)
+        failure.retry_after = std::chrono::seconds{1};
+    return failure;
+}
+
 // The id of the task whose handler runs now, or has spawned the job that does. Otherwise empty.
 std::string enclosing_task(Ctx& c) {
     const Strand* strand = Scheduler::of(c).running();
@@ -167,6 +175,8 @@ private:
         if (!failure_) handler_ = StrandOwner(c_, perform_into<Value>(outcome, handler(task_)));
         try {
             co_await shielded(handler_.join());
+        } catch (const tl::bad_expected_access<Error>& thrown) {
+            leave(run_failure_of(thrown.error()));
         } catch (...) {
             leave({.reason = text_of_exception()});
         }
@@ -183,7 +193,7 @@ private:
 
     // A result that the node refuses fails the attempt.
     co::Async<> finish(Result<Value> result) {
-        if (!result) co_return leave({.reason = result.error().message});
+        if (!result) co_return leave(run_failure_of(result.error()));
         if (auto notice = run_.result_notice()) c_.ask(std::move(*notice));
         const auto report = STARLING_AWAIT(run_.finish_request(*result));
         failure_.reset();  // a notice to stop has come too late

@@ -9,6 +9,7 @@
 #include "runtime/identity/mesh_file.hpp"
 #include "runtime/os/address.hpp"
 #include "runtime/os/lan_group.hpp"
+#include <starling/cluster.hpp>
 #include <starling/connect.hpp>
 #include <starling/local_nodes.hpp>
 #include <starling/version.hpp>
@@ -187,6 +188,7 @@ Result<Node> Node::Inside::open(const Options& options) {
     if (auto apart = io::check_rehearsal_options(options); !apart) {
         return tl::unexpected<Error>(std::move(apart.error()));
     }
+    if (auto fine = detail::check_options(options); !fine) return tl::unexpected(fine.error());
     // Of which the driver tells at once when it closes by itself: nobody polls for nothing.
     const auto inbox = std::make_shared<detail::Inbox>();
     auto wanted = driver_options(options);

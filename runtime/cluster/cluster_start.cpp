@@ -4,6 +4,7 @@
 #include "runtime/cluster/enrolment.hpp"
 #include "runtime/cluster/placement.hpp"
 #include "runtime/driver/own_address.hpp"
+#include "runtime/driver/startup.hpp"
 #include "runtime/identity/cluster_secret.hpp"
 #include "runtime/identity/key_file.hpp"
 #include "runtime/os/clocks.hpp"
@@ -12,6 +13,7 @@
 
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include <algorithm>
 #include <chrono>
@@ -44,13 +46,16 @@ void log_cluster_warning(const LogOptions& log, std::string_view event, std::str
     }
 }
 
-// Kubernetes and Docker mount secrets with such a mode, so it is no error.
-void warn_of_open_secret(const std::string& path, const LogOptions& log) {
+// Kubernetes and Docker mount secrets read-only and with such a mode, for one container alone.
+Result<void> check_secret_is_private(const std::string& path) {
     struct stat status {};
 
-    if (::stat(path.c_str(), &status) != 0 || (status.st_mode & S_IROTH) == 0) return;
-    log_cluster_warning(log, "cluster.secret_open",
-                        fmt::format("other users can read {0}; run chmod 600 {0}", path));
+    struct statvfs mount {};
+
+    if (::stat(path.c_str(), &status) != 0 || (status.st_mode & S_IROTH) == 0) return {};
+    if (::statvfs(path.c_str(), &mount) == 0 && (mount.f_flag & ST_RDONLY) != 0) return {};
+    return failure(ErrorCode::invalid, "key_open", "other users can read the secret " + path,
+                   "chmod 600 " + path);
 }
 
 Result<void> check_cluster_options(const Options& options) {
@@ -74,7 +79,15 @@ Result<void> check_cluster_options(const Options& options) {
         return refused("--secret-file needs --peers, because the node has no mesh yet",
                        "add --peers a:7847,b:7847,c:7847, or --lan");
     }
-    return parse_addresses(options.advertise).map([](const auto& /*addresses*/) {});
+    if (!options.peers.empty()) {
+        if (const auto list = parse_peers(options.peers); !list)
+            return tl::unexpected(list.error());
+    }
+    return check_secret_is_private(options.secret_file);
+}
+
+bool uses_secret(const Options& options) {
+    return !options.secret_file.empty() || !options.peers.empty() || options.lan;
 }
 
 std::string directory_in_cluster(const std::string& given, const PeerList& list) {
@@ -284,20 +297,11 @@ Result<std::optional<ClusterPort>> start_member(const Options& options, const Pe
 }
 
 Result<std::optional<ClusterPort>> cluster_port_of(const Options& options, DriverOptions& driver) {
-    if (auto fault = node::fault_in_ephemeral(options.ephemeral)) return tl::unexpected(*fault);
-    if (auto checked = check_relay_options(driver); !checked)
-        return tl::unexpected(checked.error());
-    if (options.secret_file.empty() && options.peers.empty() && !options.lan) {
-        return start_without_secret(driver);
-    }
-    if (auto checked = check_cluster_options(options); !checked) {
-        return tl::unexpected<Error>(std::move(checked.error()));
-    }
+    if (!uses_secret(options)) return start_without_secret(driver);
     const auto list = options.peers.empty() ? PeerList{} : parse_peers(options.peers);
     if (!list) return tl::unexpected<Error>(list.error());
     const auto seed = read_cluster_secret(options.secret_file);
     if (!seed) return tl::unexpected<Error>(seed.error());
-    warn_of_open_secret(options.secret_file, driver.log);
     driver.data_dir = directory_in_cluster(options.data_dir, *list);
     driver.peer_list = list->texts();
     const SigningKey root(*seed);
@@ -320,6 +324,14 @@ Result<std::optional<ClusterPort>> enter_cluster(const Options& options, DriverO
 }  // namespace starling::io
 
 namespace starling {
+
+Result<void> detail::check_options(const Options& options) {
+    if (auto fault = node::fault_in_ephemeral(options.ephemeral)) return tl::unexpected(*fault);
+    if (auto checked = io::check_addresses(options); !checked) return checked;
+    if (io::uses_secret(options)) return io::check_cluster_options(options);
+    if (options.mesh_file.empty()) return {};
+    return io::read_mesh_file(options.mesh_file).map([](const io::MeshFile& /*mesh*/) {});
+}
 
 std::string make_cluster_secret() {
     return io::new_cluster_secret();

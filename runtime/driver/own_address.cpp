@@ -32,11 +32,6 @@ Result<std::shared_ptr<OwnAddress>> OwnAddress::find(const DriverOptions& option
                                                      const std::string& bound, const MeshFile& mesh,
                                                      const NodeId& self) {
     const auto& given = options.advertise.empty() ? options.listed : options.advertise;
-    if (given.size() > limits::addresses_per_member) {
-        return failure(ErrorCode::invalid, "too_many_addresses",
-                       "a node can advertise at most 4 addresses",
-                       "pass fewer addresses to --advertise");
-    }
     auto own = std::make_shared<OwnAddress>();
     for (const Address& relay : parse_addresses(options.via).value_or(std::vector<Address>())) {
         own->current_.push_back(via_address(relay.text()));

@@ -45,16 +45,6 @@ Result<MeshFile> find_mesh(const DriverOptions& options, const Token& token) {
     return make_own_mesh(options.data_dir, token);
 }
 
-// A seed's address comes before those of the mesh file; it may be anybody's of the mesh.
-Result<void> check_seeds(const std::vector<std::string>& seeds) {
-    for (const std::string& seed : seeds) {
-        if (const auto parsed = parse_address(seed); !parsed) {
-            return tl::unexpected<Error>(parsed.error());
-        }
-    }
-    return {};
-}
-
 std::uint64_t random_number() {
     std::uint64_t number = 0;
     randombytes_buf(&number, sizeof number);
@@ -99,9 +89,6 @@ Error guest_founder_refusal() {
 }
 
 Result<Ground> prepare_ground(const DriverOptions& options) {
-    if (auto checked = check_seeds(options.seeds); !checked) {
-        return tl::unexpected<Error>(std::move(checked.error()));
-    }
     auto identity = make_or_read_identity(options.data_dir);
     if (!identity) return tl::unexpected<Error>(std::move(identity.error()));
     // A refusal at this point leaves the files as they are.
@@ -164,7 +151,14 @@ Result<void> settle_ephemeral(const DriverOptions& options, const Ground& ground
                       Existing::replace);
 }
 
-Result<void> check_relay_options(const DriverOptions& options) {
+Result<void> check_addresses(const Options& options) {
+    std::vector<std::string> others = options.join;
+    if (!options.bind.empty()) others.push_back(options.bind);
+    for (const std::string& each : others) {
+        if (const auto parsed = parse_address(each); !parsed) return tl::unexpected(parsed.error());
+    }
+    if (const auto own = parse_addresses(options.advertise); !own)
+        return tl::unexpected(own.error());
     const auto refused = [](const std::string& message, const char* hint) {
         return failure(ErrorCode::invalid, "invalid", message, hint);
     };

@@ -11,6 +11,7 @@
 #include "runtime/identity/mesh_file.hpp"
 #include "runtime/os/address.hpp"
 #include <starling/error.hpp>
+#include <starling/options.hpp>
 
 #include <functional>
 #include <span>
@@ -72,8 +73,9 @@ struct Ground {
 [[nodiscard]] Result<void> settle_ephemeral(const DriverOptions& options, const Ground& ground,
                                             node::Setup& setup);
 
-// Checks `relay` and `via`. Errors: invalid, bad_address, too_many_addresses.
-[[nodiscard]] Result<void> check_relay_options(const DriverOptions& options);
+// Checks `bind`, `advertise`, `join`, `relay` and `via`. Errors: invalid, bad_address,
+// too_many_addresses.
+[[nodiscard]] Result<void> check_addresses(const Options& options);
 
 // Setup::api_endpoint of a node with these addresses. Error: bad_address.
 [[nodiscard]] Result<std::string> api_endpoint_of(const DriverOptions& options,

@@ -51,9 +51,13 @@ std::uint64_t memory_allowed(const std::filesystem::path& root) {
     for (std::string number, controllers, group; std::getline(groups, number, ':') &&
                                                  std::getline(groups, controllers, ':') &&
                                                  std::getline(groups, group);) {
-        if (controllers.empty()) lowest = std::min(lowest, lowest_limit(top, group, "memory.max"));
-        if (controllers != "memory") continue;
-        lowest = std::min(lowest, lowest_limit(top / "memory", group, "memory.limit_in_bytes"));
+        if (controllers.empty()) {
+            // Above memory.high the kernel throttles the process, which then misses its heartbeats.
+            lowest = std::min({lowest, lowest_limit(top, group, "memory.max"),
+                               lowest_limit(top, group, "memory.high")});
+        } else if (("," + controllers + ",").find(",memory,") != std::string::npos) {
+            lowest = std::min(lowest, lowest_limit(top / "memory", group, "memory.limit_in_bytes"));
+        }
     }
     return lowest < no_memory_limit ? lowest : 0;
 }

@@ -313,8 +313,9 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "The mesh has reached its limit of features, or of their servers.",
      "remove unused features with starling feature rm"},
     {"E389", "value_unavailable", Kind::failed, Exit::failed,
-     "This node could not fetch a large value from any reachable node.",
-     "retry when the node that wrote the value is reachable"},
+     "No reachable node has a large value, or a program reads a value that was omitted or is no "
+     "longer stored.",
+     "retry when the node that wrote the value is reachable, or read the key's current value"},
     {"E390", "large_values_full", Kind::overloaded, Exit::failed,
      "Large values and values on disk fill their pool at this node.",
      "delete such keys, or raise storage.values in the policy"},

@@ -31,6 +31,7 @@ enum class Exit : int {
     no_bidder = 7,
     not_permitted = 8,
     invariant_broken = 9,
+    retry_later = 75,
     interrupted = 130,
 };
 

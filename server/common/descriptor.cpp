@@ -194,6 +194,10 @@ Error system_error(const std::string& call, const std::string& what, int number)
                  Changed::no};
 }
 
+Result<void> check_socket_path(const std::string& path) {
+    return address_of(path).map([](const sockaddr_un& /*address*/) {});
+}
+
 Result<Descriptor> listen_unix(const std::string& path) {
     const auto address = address_of(path);
     if (!address) return tl::unexpected(address.error());

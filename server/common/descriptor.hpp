@@ -39,6 +39,9 @@ struct Pipe {
 // The error of a failed system call: "bind /run/x.sock: Permission denied".
 [[nodiscard]] Error system_error(const std::string& call, const std::string& what, int number);
 
+// Error: socket_path_too_long.
+[[nodiscard]] Result<void> check_socket_path(const std::string& path);
+
 // Listens on a new Unix socket of mode 0600; makes its directory (0700) when it is missing and
 // replaces a socket that nobody listens on.  socket_path_too_long, socket_in_use: nothing changed.
 [[nodiscard]] Result<Descriptor> listen_unix(const std::string& path);

@@ -167,7 +167,8 @@ Value::Map document_of(const Entry& entry) {
         document.erase("behind");
     }
     if (!entry.unavailable) document.erase("unavailable");
-    document["value"] = entry.value();
+    if (Value value = entry.value(); !entry.unavailable || !value.is_null())
+        document["value"] = std::move(value);
     return document;
 }
 
@@ -184,6 +185,7 @@ Value::Map document_of(const PastChange& change) {
     Value::Map document = all_fields(change);
     if (change.act.empty()) document.erase("act");
     if (change.sequence == 0) document.erase("sequence");
+    if (change.value_gone) document.erase("value");
     return document;
 }
 

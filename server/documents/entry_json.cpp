@@ -41,7 +41,10 @@ void append_entry(std::string& json, const Entry& entry, bool keys_only) {
     append_text_member(json, R"(,"traceparent":)", entry.traceparent);
     append_text_member(json, R"(,"type":)", name_of(entry.type));
     if (entry.unavailable) json += R"(,"unavailable":true)";
-    append_member(json, R"(,"value":)", keys_only ? Value() : entry.value());
+    if (!keys_only) {
+        const Value value = entry.value();
+        if (!entry.unavailable || !value.is_null()) append_member(json, R"(,"value":)", value);
+    }
     append_text_member(json, R"(,"version":)", entry.version);
     append_member(json, R"(,"written_at":)", time_value(entry.written_ms));
     json += '}';

@@ -10,7 +10,7 @@
 
 namespace starling::cli {
 
-// The text of document_of(page). With `keys_only`, each value is null and has no siblings.
+// The text of document_of(page). With `keys_only`, the entries have no value and no siblings.
 [[nodiscard]] std::string page_json(const EntryPage& page, bool keys_only = false);
 
 }  // namespace starling::cli

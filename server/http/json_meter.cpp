@@ -15,6 +15,12 @@ constexpr auto json_part_bytes_max = static_cast<std::int64_t>(limits::call_byte
 
 }  // namespace
 
+Error json_value_too_long() {
+    return {ErrorCode::invalid, "value_too_long",
+            "the request has a value of more than 16777216 bytes or 2097151 items",
+            "store long lists of numbers as bytes, or save a reference to the data", Changed::no};
+}
+
 void JsonMeter::feed(std::string_view text) {
     while (!text.empty()) {
         if (is_in_string_) {

@@ -7,11 +7,16 @@
 // Malformed text gives numbers without meaning. Not thread safe.
 #pragma once
 
+#include <starling/error.hpp>
+
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
 namespace starling::cli {
+
+// The error for a text that JsonMeter finds too long.
+[[nodiscard]] Error json_value_too_long();
 
 class JsonMeter {
 public:

@@ -128,7 +128,53 @@ def a_restore_beside_the_live_node_names_its_error(place):
     assert "node_duplicate" in refused.stdout + refused.stderr, refused
 
 
+def a_bad_setting_stops_a_node_before_it_creates_a_file(place):
+    for setting in (
+        "--bind nonsense",
+        "--advertise nonsense",
+        "--mesh missing.json",
+        "--http tcp:1",
+        "--http unix:/" + "a" * 200,
+        "--socket-group no-such-group",
+        "--tcp nonsense",
+        "--drain soon",
+        "--api 127.0.0.1:0 --join nonsense",
+    ):
+        done = run(place, "node --dir refused " + setting)
+        assert done.returncode != 0, setting
+        assert not Path(place.path, "refused").exists(), (setting, done.stderr)
+
+
+def a_hash_begins_a_comment_only_at_the_start_of_a_word(place):
+    Path(place.path, "node.conf").write_text("# a note\n #drain = 1s\ndrain = so#on\t# why\n")
+    assert "--drain so#on: " in run(place, "node --config node.conf").stderr
+
+
+def a_secret_that_others_can_read_is_refused(place):
+    assert run(place, "cluster secret --out open.secret").returncode == 0
+    Path(place.path, "open.secret").chmod(0o644)
+    done = run(place, "node --dir refused --secret-file open.secret --peers 127.0.0.1:1")
+    assert "chmod 600 open.secret" in done.stderr, done.stderr
+
+
+def a_long_list_is_refused_before_it_is_parsed(place):
+    numbers = "[" + "7," * 20_000_000 + "7]"
+    for line, given in ("set samples -", numbers), ("import -", f'{{"samples": {numbers}}}'):
+        done = run(place, line, given)
+        assert "more than 16777216 bytes or 2097151 items" in done.stderr, done.stderr
+
+
+def a_python_agent_is_pointed_to_its_own_commands(place):
+    for line in "run agent.py", "run agent:agent", "run --skill a agent.py", "replay agent:agent":
+        assert "python -m starling" in run(place, line).stderr, line
+
+
 PARTS = (
+    a_bad_setting_stops_a_node_before_it_creates_a_file,
+    a_hash_begins_a_comment_only_at_the_start_of_a_word,
+    a_secret_that_others_can_read_is_refused,
+    a_long_list_is_refused_before_it_is_parsed,
+    a_python_agent_is_pointed_to_its_own_commands,
     a_switch_is_on_only_for_a_word_that_means_true,
     the_home_directory_in_a_path_is_expanded_or_refused,
     the_home_directory_in_an_argument_is_expanded_or_refused,

@@ -26,6 +26,10 @@ TEST_CASE("the memory limit is the lowest one of the control groups above", "[io
     CHECK(memory_allowed(root) == 2000);
     write("sys/fs/cgroup/memory/pod/a:b/memory.limit_in_bytes", "1000");
     CHECK(memory_allowed(root) == 1000);
+    write("sys/fs/cgroup/pod/app/memory.high", "900");
+    CHECK(memory_allowed(root) == 900);
+    write("proc/self/cgroup", "4:cpu,memory:/pod/a:b");
+    CHECK(memory_allowed(root) == 1000);
     CHECK(memory_used() > 0);
 }
 

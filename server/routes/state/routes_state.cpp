@@ -384,7 +384,7 @@ const std::vector<Route> state_route_table{
      {{"prefix", "only keys with this prefix"},
       {"after", "only keys after this one, in the order of the listing"},
       {"reverse", "list the keys in descending order", Field::flag},
-      {"keys_only", "return null instead of each value", Field::flag},
+      {"keys_only", "omit the values", Field::flag},
       {"delimiter", "group and count the keys that have this text after the prefix, such as /"},
       {"max", "maximum number of entries and prefixes per page", Field::number}}},
     {"POST", "/v1/state", needs(scope::write), "Written", "applies a batch of steps atomically",
