@@ -91,6 +91,9 @@ from .listings import TaskCounts as TaskCounts
 from .mail import Message as Message
 from .mail import Note as Note
 from .marks import Mark as Mark
+from .member_records import AgentInfo as AgentInfo
+from .member_records import Member as Member
+from .member_records import Status as Status
 from .mesh import Mesh as Mesh
 from .mesh import connect as connect
 from .named_errors import *  # noqa: F403 - a class for each name of the catalogue
@@ -106,12 +109,9 @@ from .overview import SkillFigures as SkillFigures
 from .pauses import Pause as Pause
 from .questions import CALLER as CALLER
 from .questions import HumanQuestion as HumanQuestion
-from .records import AgentInfo as AgentInfo
 from .records import Decision as Decision
-from .records import Member as Member
 from .records import Record as Record
 from .records import Register as Register
-from .records import Status as Status
 from .records import TaskInfo as TaskInfo
 from .records import TaskStepInfo as TaskStepInfo
 from .records import TaskWaitInfo as TaskWaitInfo

@@ -9,20 +9,18 @@ from __future__ import annotations
 import asyncio
 import copy
 import os
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from types import TracebackType
 from typing import Any
 
 from .client import act_scopes
 from .codec.stored import as_stored, check_limits, is_identical
-from .errors import Error
 from .leases import NodeLock
 from .named_errors import ActOver, BrokenContract, NotOwner, TypeMismatch
 from .steps import step_pools
 from .tracing import caused_by, fresh_id
 from .transport.session import Session
 from .transport.wire import given, path_of
-from .workers.runs import current_run
 
 
 def _field_of(value: Any, field: str) -> Any:
@@ -36,24 +34,13 @@ def _with_fields(record: dict[str, Any] | None, changes: dict[str, Any]) -> dict
     return kept | {name: value for name, value in changes.items() if value is not None}
 
 
-def _is_interruption(error: BaseException) -> bool:
-    """Whether the block was cut short, so that nobody knows which of its effects happened."""
-    if isinstance(error, BaseExceptionGroup):
-        return any(map(_is_interruption, error.exceptions))
-    run = current_run.get()
-    is_stopped = run is not None and bool(run.stopped)
-    is_timeout = isinstance(error, TimeoutError) and not isinstance(error, Error)
-    return is_stopped or is_timeout or not isinstance(error, Exception)
-
-
 class Act:
     """An exclusive section on a strict key.
 
     `async with mesh.act("customer/acme", "upsell") as act:`
 
-    `record` is the value at the start of the act. `unfinished` lists earlier acts that were
-    interrupted, such as by a crash, a cancellation or a timeout; their external side effects may
-    have happened. An act whose block raised an ordinary exception is not listed. Fields passed to
+    `record` is the value at the start of the act. `unfinished` lists earlier acts that ended
+    with a crash or an exception; their external side effects may have happened. Fields passed to
     `set(field=value)` are written when the block exits, unless it raises. `fence` is a fencing
     token that increases with each act on the key; pass it to systems that can check it.
 
@@ -165,11 +152,8 @@ class Act:
             except (NotOwner, BrokenContract):  # the node waits for corrected changes
                 await self._lease.abandon()
                 raise
-        elif _is_interruption(error):
+        else:  # nothing says which of the block's effects have happened
             await self._lease.abandon()
-        else:
-            with suppress(Error):  # the next act then finds this one unfinished
-                await self._end(failed=True)
 
     async def __aenter__(self) -> Act:
         await self.begin(asyncio.current_task())

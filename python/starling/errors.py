@@ -198,6 +198,13 @@ class Decline(Exception):
         self.final = final
 
 
+def is_retry_later(error: BaseException) -> bool:
+    """Whether the node has refused a call only for now, which is no fault of a handler's work."""
+    if isinstance(error, BaseExceptionGroup):
+        return all(map(is_retry_later, error.exceptions))
+    return isinstance(error, Overloaded | NoQuorum)
+
+
 _E = TypeVar("_E", bound=Error)
 
 

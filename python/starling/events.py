@@ -270,7 +270,7 @@ class Subscriber(Serving):
         self._terms = type if since is None else None  # with `since`, it starts in the past again
 
     async def _read(self) -> None:
-        # The handler gets a task of its own, which it may cancel without ending the subscription.
+        # Cancelling the reader does not reach a handler that still runs.
         job = self._loop.create_task(self._handle_all())
         try:
             await asyncio.shield(job)
@@ -288,14 +288,15 @@ class Subscriber(Serving):
                 elif why := event.document.get("brokencontract"):
                     log.warning("%s: event %s is skipped: %s", self.name, event.id, why)
                 elif not self._is_draining:
-                    await self._handle(event)
+                    run = Run(f"event {event.id}", event)
+                    self._begin(run, self._handle(run, event))
+                    assert run.job is not None
+                    await run.job
         finally:
             await self._stream.close()
 
-    async def _handle(self, event: Event) -> None:
+    async def _handle(self, run: Run, event: Event) -> None:
         follow(event.document)
-        run = Run(f"event {event.id}", event, job=asyncio.current_task())
-        self._runs.add(run)
         try:
             outcome = await self._execute(run, (event,))
         finally:
@@ -305,5 +306,5 @@ class Subscriber(Serving):
         elif outcome.end in ("retry", "reject"):
             log.error(
                 "%s: the handler raised %s for %s, which has no effect without group=",
-                *(self.name, outcome.end.title(), run.id),
+                *(self.name, type(outcome.raised).__name__, run.id),
             )

@@ -38,12 +38,12 @@ from .limits import Limits
 from .listings import Listings
 from .mail import Mail
 from .marks import Marks
+from .member_records import AgentInfo, Member, Status
 from .named_errors import AgentMismatch
 from .output import Outputs
 from .overview import Overviews
 from .pauses import Pauses
 from .questions import Questions
-from .records import AgentInfo, Member, Status
 from .schedules import Schedules
 from .search import Search
 from .sql import Sql

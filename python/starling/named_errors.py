@@ -344,7 +344,9 @@ class SqlLimit(Invalid):
 
 
 class ValueUnavailable(Failed):
-    """This node could not fetch a large value from any reachable node."""
+    """No reachable node has a large value, or a program reads a value that was omitted or is no
+    longer stored.
+    """
 
 
 class LargeValuesFull(Overloaded):

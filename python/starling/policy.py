@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 
+from .client.state_fields import IfVersion, version_field
 from .named_errors import PolicyMalformed
 from .records import Document, Record
 from .state import State
@@ -21,10 +22,9 @@ def _check_type(method: str, policy: object) -> None:
         )
 
 
-def _change_of(value: Document, if_version: str | None, force: bool) -> Document:
+def _change_of(value: Document, if_version: IfVersion, force: bool) -> Document:
     fields: Document = {"value": value}
-    if if_version is not None:
-        fields["if_version"] = if_version
+    fields |= version_field(if_version)
     if force:
         fields["force"] = True
     return fields
@@ -59,7 +59,7 @@ class Policy(State):
         self,
         policy: Document,
         *,
-        if_version: str | None = None,
+        if_version: IfVersion = ...,
         force: bool = False,
         reason: str | None = None,
     ) -> str:
@@ -67,7 +67,7 @@ class Policy(State):
 
         Args:
             policy: The policy as a dict.
-            if_version: Apply it only if the policy has this version. "" means no policy.
+            if_version: Apply it only if the policy has this version. None or "" means no policy.
             force: Allow it to drop rules, as `if_version` does.
             reason: Why the change is made. It is stored with the change.
 
@@ -87,7 +87,7 @@ class Policy(State):
         self,
         rules: Document,
         *,
-        if_version: str | None = None,
+        if_version: IfVersion = ...,
         force: bool = False,
         reason: str | None = None,
     ) -> str:

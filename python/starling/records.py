@@ -6,16 +6,24 @@ Every record keeps the whole `document` of the node: a newer node may say more t
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from datetime import datetime
 from typing import Any, Generic
 
-from .bids import BidEntry, Worker
+from .bids import BidEntry
 from .client.generics import T
+from .named_errors import ValueUnavailable
 
 Document = dict[str, Any]
 
 NO_VALUE: Any = None
+
+# The fields of a document that say why it has no value.
+_OMISSIONS = {
+    "keys_only": "it was listed with values=False",
+    "value_gone": "it was overwritten, and the history no longer has it",
+    "unavailable": "no reachable node has it, or it is a set that is too large to read",
+}
 
 
 def seconds(milliseconds: float | None) -> float | None:
@@ -32,7 +40,7 @@ def shown(value: Any) -> str:
     return text if len(text) <= 60 else text[:60] + ".."
 
 
-def _brief(node: str) -> str:
+def brief_id(node: str) -> str:
     return node[:8]
 
 
@@ -41,6 +49,8 @@ class Record(Generic[T]):
     """The value of a key, with its author, time and reason.
 
     A record is truthy if the key has a value: `if await mesh.get("stock/a"): ...`
+
+    Reading `value` raises ValueUnavailable if the record came without it; see `unavailable`.
     """
 
     key: str
@@ -53,6 +63,10 @@ class Record(Generic[T]):
     as_of: float | None = None  # since this node was last known to be up to date
     conflicted: bool = False  # the key had a concurrent write, which lost or is also stored
     document: Document = field(default_factory=dict, compare=False)
+
+    def __post_init__(self) -> None:
+        if self.value is None and any(map(self.document.get, _OMISSIONS)):
+            self.__class__ = _RecordWithoutValue
 
     @classmethod
     def of(cls, document: Document, as_of_ms: float | None = None) -> Record[Any]:
@@ -102,11 +116,12 @@ class Record(Generic[T]):
 
     @property
     def unavailable(self) -> bool:
-        """In a listing: whether `value` is None because no reachable node has the large value.
+        """Whether the record lacks its value.
 
-        The same holds for a set that is too large to read.
+        A listing or watch omits a large value that no reachable node has, and a set that is too
+        large to read. A history omits an overwritten large value, and `ls(values=False)` all.
         """
-        return bool(self.document.get("unavailable"))
+        return type(self) is _RecordWithoutValue
 
     def __bool__(self) -> bool:
         return self.version is not None
@@ -117,7 +132,39 @@ class Record(Generic[T]):
         by = f", by {self.agent}" if self.agent else ""
         why = f" ({self.reason})" if self.reason else ""
         age = f", {self.age:.1f} s ago" if self.age is not None else ""
-        return f"<{self.key} = {shown(self.value)}{by}{why}{age}>"
+        value = "(unavailable)" if self.unavailable else shown(self.value)
+        return f"<{self.key} = {value}{by}{why}{age}>"
+
+
+class _RecordWithoutValue(Record[Any]):
+    """None would pass for a stored null, or for a key without a value."""
+
+    __slots__ = ()
+
+    @property
+    def value(self) -> Any:
+        why = next(text for flag, text in _OMISSIONS.items() if self.document.get(flag))
+        raise ValueUnavailable(
+            f"this record of {self.key!r} lacks its value, because {why}",
+            "test record.unavailable first; mesh.get() returns the current value",
+            code="E389",
+        )
+
+    @value.setter
+    def value(self, value: Any) -> None:
+        self.__class__ = Record  # type: ignore[assignment]
+        self.value = value
+
+    def _starling_plain(self) -> Document:
+        return {x.name: None if x.name == "value" else getattr(self, x.name) for x in fields(self)}
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Record, tuple(self._starling_plain().values())
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, _RecordWithoutValue):
+            return False
+        return (self.key, self.version) == (other.key, other.version)
 
 
 @dataclass(slots=True, repr=False)
@@ -141,103 +188,6 @@ class Register(Generic[T]):
     def __repr__(self) -> str:
         value = shown(self.value) if self else "absent"
         return f"<register {self.name} = {value}, version {self.version}>"
-
-
-@dataclass(slots=True, repr=False)
-class Member:
-    """A node of the mesh, as the connected node sees it."""
-
-    id: str
-    name: str
-    state: str  # alive, suspect, dead, left or absent
-    before: str | None = None  # its state before a change
-    cause: str = ""  # of a death
-    document: Document = field(default_factory=dict, compare=False)
-
-    @classmethod
-    def of(cls, document: Document, event: Document | None = None) -> Member:
-        event = event or {}
-        return cls(
-            document["id"],
-            document.get("name") or "",
-            document.get("state") or "",
-            event.get("before"),
-            event.get("cause") or "",
-            document,
-        )
-
-    @property
-    def via(self) -> list[str]:
-        """The ids of the members that forward the connected node's frames to it, in order.
-
-        It is empty if the path is direct, or if none is known.
-        """
-        return list(self.document.get("via", ()))
-
-    @property
-    def hops(self) -> dict[str, float]:
-        """The round trips of its direct links in seconds, by the id at the other end.
-
-        Members share them only while direct links do not suffice, so it is usually empty.
-        """
-        return {hop["id"]: hop["round_trip_us"] / 1e6 for hop in self.document.get("hops", ())}
-
-    def __repr__(self) -> str:
-        before = f", was {self.before}" if self.before else ""
-        return f"<{self.name or 'node'} {_brief(self.id)} {self.state}{before}>"
-
-
-@dataclass(slots=True, repr=False)
-class AgentInfo:
-    """An agent that is connected to a node."""
-
-    agent: str  # as it calls itself
-    node: str  # the id of its node
-    skills: list[str]  # that it serves now
-    document: Document = field(default_factory=dict, compare=False)
-
-    @classmethod
-    def of(cls, document: Document) -> AgentInfo:
-        return cls(document["agent"], document["node"], document["skills"], document)
-
-    @property
-    def workers(self) -> list[Worker]:
-        """Its skills with their descriptions, labels, bids and track records."""
-        return [Worker.of(each) for each in self.document.get("workers", ())]
-
-    def __repr__(self) -> str:
-        skills = f" serves {', '.join(self.skills)}" if self.skills else ""
-        return f"<agent {self.agent or 'without a name'} at {_brief(self.node)}{skills}>"
-
-
-@dataclass(slots=True, repr=False)
-class Status:
-    """The status of a node."""
-
-    id: str
-    name: str
-    mesh: str  # its name
-    ready: bool
-    alive: int  # members, this node included
-    as_of: float | None  # since its state was surely level with the neighbours'
-    document: Document = field(default_factory=dict, compare=False)
-
-    @classmethod
-    def of(cls, document: Document) -> Status:
-        said = document.get
-        return cls(
-            document["id"],
-            said("name") or "",
-            said("mesh_name") or "",
-            bool(said("ready")),
-            said("alive") or 0,
-            seconds(said("as_of_ms")),
-            document,
-        )
-
-    def __repr__(self) -> str:
-        ready = "ready" if self.ready else "not ready"
-        return f"<{self.name or _brief(self.id)} in mesh {self.mesh}: {ready}, {self.alive} alive>"
 
 
 @dataclass(slots=True)
@@ -407,7 +357,7 @@ class TaskInfo:
     def __repr__(self) -> str:
         why = f" ({self.why})" if self.why else ""
         result = f" = {shown(self.result)}" if "result" in self.document else ""
-        return f"<task {_brief(self.id)} {self.skill} {self.state}{why}{result}>"
+        return f"<task {brief_id(self.id)} {self.skill} {self.state}{why}{result}>"
 
 
 @dataclass(slots=True)

@@ -132,7 +132,7 @@ class Search(Policy):
                 return
             try:
                 await self.apply_policy(
-                    changed, if_version=policy.version or "", reason=f"index {prefix}"[:64]
+                    changed, if_version=policy.version, reason=f"index {prefix}"[:64]
                 )
                 return
             except Conflict:

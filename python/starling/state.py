@@ -7,15 +7,18 @@ import time
 from collections.abc import Callable, Iterable
 from contextlib import nullcontext, suppress
 from datetime import UTC, datetime
+from types import EllipsisType
 from typing import Any
 
-from .client.first_values import NEWEST_CHANGES
+from .client.first_values import record_in_history
 from .client.state_fields import (
+    IfVersion,
     changed_value,
     check_type,
     patch_of,
     steps_of,
     ttl_field,
+    version_field,
     write_options,
 )
 from .client.state_reads import StateReads
@@ -47,7 +50,7 @@ class State(StateReads):
         *,
         ttl: Duration | None = None,
         reason: str | None = None,
-        if_version: str | None = None,
+        if_version: IfVersion = ...,
         type: str | None = None,
         id: str | None = None,
         copies: int | None = None,
@@ -66,7 +69,8 @@ class State(StateReads):
             ttl: The seconds after which the value expires. The default is the `ttl` of the key's
                 prefix in the policy, or no expiry.
             reason: Why the change is made. It is stored with the change.
-            if_version: Write only if the key has this version. "" means no value.
+            if_version: Write only if the key has this version. None, which is the version of a
+                missing key's record, and "" mean that the key must have no value.
             type: "lww" keeps the last of concurrent values, and "mv" keeps all.
             id: An idempotency key, which is remembered for an hour.
             copies: Wait until this many nodes have the write on disk.
@@ -91,9 +95,11 @@ class State(StateReads):
         fields["value"] = value
         if ttl is not None:
             fields |= ttl_field(ttl)
-        if (if_version, type, derived) != (None,) * 3:
+        if if_version is not ...:
+            fields |= version_field(if_version)
+        if type is not None or derived is not None:
             check_type("set", type)
-            fields |= given(if_version=if_version, type=type, derived=derived)
+            fields |= given(type=type, derived=derived)
         return await self._write("PUT", path_of("state", key), self._signed(reason, fields))
 
     async def patch(
@@ -105,7 +111,7 @@ class State(StateReads):
         when: str | None = None,
         ttl: Duration | None = None,
         reason: str | None = None,
-        if_version: str | None = None,
+        if_version: IfVersion = ...,
         id: str | None = None,
         copies: int | None = None,
         agent: str | None = None,
@@ -133,8 +139,7 @@ class State(StateReads):
         fields |= {"value": patch_of(changes), **ttl_field(ttl)}
         if when is not None:
             fields["if"] = when
-        if if_version is not None:
-            fields["if_version"] = if_version
+        fields |= version_field(if_version)
         return await self._write("PATCH", path_of("state", key), self._signed(reason, fields))
 
     async def update(
@@ -154,7 +159,7 @@ class State(StateReads):
         waited: Duration | None = None,
         local: bool | None = None,
         derived: bool | None = None,
-        if_version: None = None,
+        if_version: EllipsisType = ...,
     ) -> Record:
         """Applies `change` to the current value (None if absent) and returns the written record.
 
@@ -166,7 +171,7 @@ class State(StateReads):
         fields are both kept, and a change of the same field is listed as a conflict.
 
         An update with an `id` happens once within an hour. A repetition does not call `change`. It
-        returns the record of the first call, or the current one if the history has lost that value.
+        returns the record of the first call, which is `unavailable` if the history has lost it.
         Where many agents change one key, `patch` is much quicker.
 
         Args:
@@ -182,7 +187,7 @@ class State(StateReads):
         Raises:
             Invalid: `change` modified its argument but returned None. See set() for other errors.
         """
-        if if_version is not None:
+        if if_version is not ...:
             raise Invalid(
                 "update() does not take if_version: it applies the function to the current version",
                 "to write only at a known version, use set() or patch() with if_version",
@@ -217,10 +222,7 @@ class State(StateReads):
         """None: another agent wrote the key meanwhile."""
         record = await self.get(key)
         if id and (repeated := await self._written_under(id, record, reason, more)):
-            version = repeated["version"]
-            if not (first := await self._record_at(key, version)) and "values" in repeated:
-                return Record(key, repeated["values"][0], version, self.agent, reason or "")
-            return first or await self.get(key)
+            return await self._first_record(key, repeated, reason)
         value, sent = changed_value(record.value, change)
         if record and may_skip and is_identical(value, record.value):
             if more.get("local"):
@@ -240,24 +242,34 @@ class State(StateReads):
         fields = self._signed(reason, more | fields)
         fields |= {"value": sent, "if_version": record.version or ""}
         try:
-            version = await self._write("PUT", path_of("state", key), fields)
+            written = await self._node.call("PUT", path_of("state", key), fields, safe=True)
         except Conflict as refusal:
             if refusal.name != "conflict":
                 raise  # trying again would get the same refusal
             return None
+        if id and written.keys() & {"values", "sequence"}:  # a concurrent call has used the id
+            return await self._first_record(key, written, reason)
+        version = written["version"]
         # With an id, the version may be that of another call, which has written another value.
         is_large = not id and type(sent) is Encoded and len(sent) > _NOT_READ_BACK
-        if is_large and (written := await self._record_with(key, version, value)):
-            return written
+        if is_large and (listed := await self._record_with(key, version, value)):
+            return listed
         with suppress(Error):  # the write succeeded, whatever happens to these reads
             record = await self.get(key)
             if record.version == version:
                 return record
-            if id and (first := await self._record_at(key, version)):
+            if id and (first := await record_in_history(self._pages, record, version)):
                 return first  # a concurrent call with this id may have written it
         known = {"key": key, "value": value, "version": version, "age_ms": 0}
         known["written_at"] = datetime.now(UTC).isoformat(timespec="milliseconds")
         return Record.of(self._signed(reason, known))
+
+    async def _first_record(self, key: str, repeated: Document, reason: str | None) -> Record:
+        """The record of the update whose id a call has repeated."""
+        if first := await record_in_history(self._pages, await self.get(key), repeated["version"]):
+            return first
+        kept = {"value": repeated["values"][0]} if "values" in repeated else {"value_gone": True}
+        return Record.of(self._signed(reason, {"key": key, "version": repeated["version"], **kept}))
 
     async def _written_under(
         self,
@@ -280,17 +292,6 @@ class State(StateReads):
                 raise
             return None
 
-    async def _record_at(self, key: str, version: str) -> Record | None:
-        """None if neither the key nor its history has the value of this version."""
-        record = await self.get(key)
-        if record.version == version:
-            return record
-        async for page in self._pages(path_of("history", key), max=NEWEST_CHANGES):
-            for item in page["items"]:
-                if item["version"] == version:
-                    return None if item.get("value_gone") else Record.of({**item, "key": key})
-        return None
-
     async def delete(
         self,
         /,
@@ -298,7 +299,7 @@ class State(StateReads):
         *,
         prefix: str | None = None,
         reason: str | None = None,
-        if_version: str | None = None,
+        if_version: IfVersion = ...,
         id: str | None = None,
         copies: int | None = None,
         agent: str | None = None,
@@ -325,15 +326,14 @@ class State(StateReads):
             KeyMissing: The key does not exist. See set() for other errors.
         """
         fields = write_options(id, copies, agent, trace, timeout, waited, local)
-        if key is None and prefix and (if_version, id) == (None, None):
+        if key is None and prefix and if_version is ... and id is None:
             return await self._delete_under(prefix, reason, fields)
         if key is None or prefix is not None:
             raise Invalid(
                 "delete() needs either a key or a prefix that is not empty",
                 "pass only one of them, and no if_version or id with a prefix",
             )
-        if if_version is not None:
-            fields["if_version"] = if_version
+        fields |= version_field(if_version)
         return await self._write("DELETE", path_of("state", key), self._signed(reason, fields))
 
     async def _delete_under(self, prefix: str, reason: str | None, fields: Document) -> str:

@@ -6,7 +6,7 @@ import inspect
 import secrets
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import AsyncExitStack, suppress
+from contextlib import AsyncExitStack
 from typing import Any, TypeAlias
 
 from .client.first_values import values_in_history
@@ -17,6 +17,7 @@ from .codec.stored import as_stored, copy_of, is_identical
 from .durations import Duration, in_seconds
 from .errors import Conflict, Error, Invalid
 from .fences import refuse_fence
+from .named_errors import ValueUnavailable
 from .records import Document, Record
 from .state import _NEVER
 from .steps import step_ids
@@ -85,8 +86,7 @@ class Transactions(Session):
             timeout: How long each try waits for the voters. The default is 4 seconds.
 
         Returns:
-            The new value of each key, in order. A repetition returns those of the first call, or
-            the current ones if neither a step's receipt nor the history has them.
+            The new value of each key, in order. A repetition returns those of the first call.
 
         Raises:
             CallChanged: An earlier try of the step has made another write on one of the keys.
@@ -95,6 +95,8 @@ class Transactions(Session):
             TooLarge: There are more than 32 keys, or the new values exceed 128 KiB.
             Refused: The policy does not allow one of the changes.
             Unknown: It may have committed. Repeat it with the same `id`.
+            ValueUnavailable: An earlier call with the `id` has committed, but neither a step's
+                receipt nor the history has its values any more.
         """
         names = _key_list(keys)
         if not callable(change) or inspect.iscoroutinefunction(change):
@@ -128,12 +130,19 @@ class Transactions(Session):
         """The values of the transaction that a call has repeated."""
         if len(written.get("values", ())) == len(keys):
             return list(written["values"])
-        with suppress(Error):  # it has committed, whatever happens to these reads
-            if "sequence" in written and (
-                values := await values_in_history(self._pages, keys, written)
-            ):
-                return values
-        return [record.value for record in await self.get_many(keys)]
+        try:
+            values = "sequence" in written and await values_in_history(self._pages, keys, written)
+        except Error as error:
+            error.changed = error.document["changed"] = "yes"
+            raise
+        if not values:
+            raise ValueUnavailable(
+                "an earlier call with this id has committed, and its values are no longer stored",
+                "catch ValueUnavailable if you do not need them; get_many() has the current ones",
+                code="E389",
+                changed="yes",
+            )
+        return values
 
     async def commit(
         self,

@@ -1,17 +1,28 @@
-"""The values that a transaction left in its keys, for a call that repeats its id."""
+"""The values that an update or a transaction left in its keys, for a call that repeats its id."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable
 from typing import Any
 
-from ..records import Document
+from ..records import Document, Record
 from ..transport.wire import path_of
 
 CHANGES_READ = 4096  # of each key
 NEWEST_CHANGES = 32  # a page, for a search that mostly ends at its first changes
 
 Pages = Callable[..., AsyncIterator[Document]]
+
+
+async def record_in_history(pages: Pages, current: Record, version: str) -> Record | None:
+    """None if neither the current record nor the key's history has the value of this version."""
+    if current.version == version:
+        return current
+    async for page in pages(path_of("history", current.key), max=NEWEST_CHANGES):
+        for item in page["items"]:
+            if item["version"] == version:
+                return None if item.get("value_gone") else Record.of({**item, "key": current.key})
+    return None
 
 
 async def values_in_history(pages: Pages, keys: list[str], written: Document) -> list[Any] | None:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Any
+from types import EllipsisType
+from typing import Any, TypeAlias
 
 from ..codec.stored import as_stored, copy_of, is_identical
 from ..codec.values import prepared
@@ -11,6 +12,9 @@ from ..durations import Duration, in_seconds
 from ..errors import Invalid
 from ..fences import Fence, refuse_fence
 from ..transport.wire import duration_field, given, milliseconds, timeout_field
+
+# The default is `...`, because None is the version of a missing key.
+IfVersion: TypeAlias = str | EllipsisType | None
 
 _STEPS = {"set": "value", "add": "amount", "insert": "value", "remove": "value"}
 
@@ -75,6 +79,10 @@ def write_options(
     timeout_ms, waited_ms = timeout_field(timeout), duration_field("waited", waited)
     fields = given(id=id, copies=copies, agent=agent, trace=trace, local=local or None)
     return fields | given(timeout_ms=timeout_ms, waited_ms=waited_ms)
+
+
+def version_field(if_version: IfVersion) -> dict[str, Any]:
+    return {} if if_version is ... else {"if_version": "" if if_version is None else if_version}
 
 
 def ttl_field(ttl: Duration | None) -> dict[str, Any]:

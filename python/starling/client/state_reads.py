@@ -97,6 +97,7 @@ class StateReads(Session):
                 is_single = found.document["type"] in ("lww", "strict") and not found.conflicted
                 if is_single and (found.key, found.version) == (key, version):
                     found.value = found.document["value"] = value
+                    del found.document["keys_only"]
                     return found
         return None
 
@@ -118,7 +119,7 @@ class StateReads(Session):
             reverse: List the keys in descending order.
             after: List only the keys that follow this one in the order of the listing.
             limit: The largest number of records to return.
-            values: If False, the values are not fetched, and each record has the value None.
+            values: If False, the values are not fetched, and reading one raises ValueUnavailable.
 
         Returns:
             A record for each key.
@@ -138,6 +139,8 @@ class StateReads(Session):
             async for page in pages:
                 as_of = page.get("as_of_ms")
                 items = page["items"][: None if limit is None else limit - len(records)]
+                for item in () if values else items:
+                    item["keys_only"] = True
                 records += [_typed(Record.of(item, as_of), shape) for item in items]
                 if len(records) == limit:
                     break

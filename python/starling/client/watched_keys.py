@@ -22,7 +22,7 @@ def _contents(entry: dict[str, Any]) -> Any:
     """Equal for equal contents. A version alone says that only of an entry with a single value."""
     version = entry["version"]
     alone = entry.get("type") in ("lww", "strict")
-    return version if alone else hash(to_json([version, entry["value"], entry.get("siblings")]))
+    return version if alone else hash(to_json([version, entry.get("value"), entry.get("siblings")]))
 
 
 class WatchedKeys:
@@ -69,7 +69,7 @@ class WatchedKeys:
     def _change_in(self, document: Document) -> Record[Any] | None:
         entry = document["entry"]
         slot = (entry["key"], entry.get("type", ""))
-        elements = (entry["value"] or []) if slot[1] == "set" else []
+        elements = (entry.get("value") or []) if slot[1] == "set" else []
         if document.get("removed"):
             if 0 < len(elements) < self._sizes.get(slot, 0):  # the rest of the set remains
                 self._sizes[slot] -= len(elements)

@@ -8,6 +8,7 @@ import importlib
 import typing
 from collections import Counter, OrderedDict, abc, deque
 from collections.abc import Callable
+from contextlib import suppress
 from datetime import date, time, timedelta
 from decimal import Decimal
 from enum import Enum, Flag
@@ -146,7 +147,11 @@ def has_class(annotation: Any, aliases: tuple[Any, ...] = ()) -> bool:
         return True
     if kind is Literal:
         return any(isinstance(each, Enum) for each in get_args(annotation))
-    return not _is_typed_dict(kind) and any(has_class(x, aliases) for x in get_args(annotation))
+    if _is_typed_dict(kind) and kind not in aliases:
+        with suppress(NameError):  # then no code here can decode its fields
+            if any(has_class(each, (*aliases, kind)) for each in fields_of(kind).values()):
+                return True
+    return any(has_class(each, aliases) for each in get_args(annotation))
 
 
 def is_record(kind: Any) -> bool:

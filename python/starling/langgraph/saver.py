@@ -62,7 +62,7 @@ class Saver(BaseCheckpointSaver[int]):
     """Stores the checkpoints of a graph in the mesh: `builder.compile(checkpointer=Saver(mesh))`.
 
     Reads and writes of a thread are linearizable, and need a quorum of the voters. A checkpoint is
-    refused with Conflict if another client has advanced the thread since the run read it.
+    refused with Conflict if another run has advanced the thread since the run read it.
     Reading a checkpoint that has been pruned raises NotFound.
 
     Args:

@@ -26,7 +26,6 @@ class Turns:
 
     def __init__(self) -> None:
         self._seen: str | None = None  # the newest checkpoint at the last read or put
-        self._own: str | None = None  # the last one that was put; runs that share a Saver may fork
         self._newest_then: dict[str | None, str | None] = {}  # by parent; None is the empty thread
 
     def read(self, history: History, id: str | None) -> None:
@@ -35,7 +34,7 @@ class Turns:
         self._remember(id or self._seen, _MISSING if is_missing else self._seen)
 
     def put(self, id: str) -> None:
-        self._seen = self._own = id
+        self._seen = id
         self._remember(id, id)
 
     def check_exists(self, history: History, thread_id: str, parent: str | None = None) -> None:
@@ -60,7 +59,7 @@ class Turns:
         expected = self._newest_then[parent] if is_known else self._seen
         if parent and expected == _MISSING:
             raise no_checkpoint(thread_id, parent)
-        has_moved = history.newest("") not in (None, expected, parent, id, self._own)
+        has_moved = history.newest("") not in (None, expected, parent, id)
         if has_moved and (expected or not parent):  # else the thread has left the cache
             raise Conflict(
                 f"another run has advanced the thread {thread_id!r:.100}",

@@ -17,7 +17,7 @@ from ..deploys.builds import check_repeatable
 from ..deploys.step_surroundings import surroundings_of
 from ..deploys.work_digests import work_of_step
 from ..durations import Duration, in_seconds
-from ..errors import Invalid
+from ..errors import Invalid, is_retry_later
 from ..failures import Failure, StepFailed
 from ..transport.backoff import Backoff
 from ..transport.timeouts import time_limit
@@ -118,15 +118,18 @@ async def _retry(
     log: StepLog, name: str, one_try: Callable[[], Any], attempts: int, backoff: float
 ) -> Any:
     pauses = Backoff(backoff, max(backoff, BACKOFF_MAX))
-    for left in reversed(range(attempts)):
+    left = attempts
+    while left:
         try:
             return await one_try()
         except Exception as error:
             last = next(iter(log.failures.behind(error)), None)
             if not last or last.error is not error or last.is_unfit or isinstance(error, SIGNALS):
                 raise
-        if left and backoff:
-            duration = {"duration_ms": math.ceil(1000 * pauses.take())}
+        is_free = is_retry_later(last.error)
+        left -= not is_free
+        if left and (backoff or is_free):
+            duration = {"duration_ms": math.ceil(1000 * (pauses.take() or BACKOFF))}
             await log.wait(f"{log.path.name_of(name)}/retry-{last.number}", "sleep", duration)
     assert last is not None
     cause = f"{type(last.error).__name__}: {reason_of(last.error)}".removesuffix(": ")

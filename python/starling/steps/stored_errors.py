@@ -1,6 +1,7 @@
 """An exception as a stored value, from which a later run makes an equal one.
 
-The copy has the class, text, arguments and storable attributes of the original, two levels deep.
+The copy has the class, text, arguments and storable attributes of the original, two levels deep,
+and its chain of causes.
 The copy of an attached object borrows the methods and properties of its class.
 Nothing that looks like a credential is stored, and of a request only its method and URL.
 Only classes of loaded packages are used, and nothing is unpickled. Neither direction raises.
@@ -33,6 +34,7 @@ from .late_classes import adopt_later, class_name, watch_subclasses
 TEXT_BYTES = 4096
 PARTS_BYTES = 11 * 1024  # with the text, this stays below the 16 KiB of a choice
 LEVELS = 2
+CAUSE_BYTES_MIN = 512  # each cause has half the room of the one before, and the chain ends here
 
 _PLAIN = (str, int, float, bool, bytes, type(None))
 _COLLECTIONS = {each.__name__: each for each in (list, tuple, set, frozenset)}
@@ -120,6 +122,10 @@ def _fitting(attributes: dict[str, Any], levels: int, room: int, masks: bool = T
 
 
 def _packed_attribute(name: str, value: Any, levels: int, room: int, masks: bool) -> Any:
+    if name == "__cause__" and isinstance(value, Exception) and room >= CAUSE_BYTES_MIN:
+        return ["error", _parts_of(value, 1, room), reason_of(value)]
+    if name in ("request", "_request") and is_request(value):
+        levels = max(levels, 2)  # only its method and URL are kept
     if name in ("headers", "hdrs", "_headers") and hasattr(value, "items"):
         return ["headers", {x.lower(): y for x, y in value.items() if not is_credential((x, y))}]
     if not masks or name == "_content":  # the body of a response
@@ -180,6 +186,8 @@ def _packed_object(value: Any, levels: int, room: int, masks: bool) -> Any:
             is_secret = masks and holds_credential(plain)
             if not is_secret and decoded(shape_of(kind), plain, "", "") == value:
                 return ["typed", class_name(kind), plain]
+    if kind.__name__ == "URL":  # of httpx or yarl
+        return ["url", without_secrets(str(value)), class_name(kind)]
     if levels <= 1 or callable(value):
         raise TypeError("not storable")
     if isinstance(value, Exception):
@@ -378,6 +386,8 @@ def _unpacked(packed: Any) -> Any:
             return copy
         case ["error", parts, text]:
             return _error_from(parts, text)
+        case ["url", text, name]:
+            return next((x for x in _loaded(name, object) if x.__name__ == "URL"), str)(text)
         case ["typed", name, plain]:
             return decoded(shape_of(_loaded(name, object)[0]), plain, "", "")
         case [tag, items]:

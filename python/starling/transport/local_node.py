@@ -33,18 +33,16 @@ from ..tracing import Trace, current_trace
 from . import forks, long_paths
 from .backoff import Backoff
 from .direct import Direct, Sent, get_once, to_loop
+from .event_stream import Event, EventStream, unless_refused
 from .spare_streams import SpareStreams
 from .wire import (
     Broken,
     Connection,
-    Event,
-    EventStream,
     Reply,
     Unsent,
     document_in,
     request_bytes,
     timed_out,
-    unless_refused,
     unreachable,
 )
 

@@ -25,7 +25,7 @@ def is_proxy_failure(status: int, body: bytes) -> bool:
 
 
 class Chunks:
-    """Decodes the chunked transfer coding, in which a proxy or a TLS port sends a stream."""
+    """Decodes the chunked transfer coding, in which a proxy or a TLS port may send a body."""
 
     def __init__(self) -> None:
         self._line = b""  # the beginning of a line with a size
@@ -43,8 +43,11 @@ class Chunks:
                 self._left -= len(parts[-1])
             elif (end := data.find(b"\n", at)) >= 0:  # the line that ends a chunk is empty
                 size = data[at:end].partition(b";")[0].strip()
-                self._left, self.has_ended = int(size or b"0", 16), self._is_last
-                self._is_last = bool(size) and not self._left
+                if self._is_last:  # the fields of a trailer may come first
+                    self.has_ended = not size
+                elif size:
+                    self._left = int(size, 16)
+                    self._is_last = not self._left
                 at = end + 1
             else:
                 self._line = data[at:]

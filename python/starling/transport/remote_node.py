@@ -22,10 +22,11 @@ from ..named_errors import ConnectionLost, NodeUnreachable, ServerUntrusted
 from . import forks
 from .backoff import Backoff
 from .connection_string import ConnectionString
+from .event_stream import EventStream
 from .local_node import FIRST_PAUSE, LAST_PAUSE, Dialled, LocalNode, log
 from .remote_session import RemoteSession, begin_session
 from .timeouts import time_limit
-from .wire import Broken, Connection, EventStream, Reply, unreachable
+from .wire import Broken, Connection, Reply, unreachable
 
 _KEY_WRITE = re.compile(rb"(?!GET )\w+ /v1/state").match
 

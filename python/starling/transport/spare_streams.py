@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from .wire import EventStream
+from .event_stream import EventStream
 
 SPARE_MAX = 8
 
@@ -15,11 +15,14 @@ class SpareStreams:
         self._idle_seconds = idle_seconds
         self._expiries: dict[EventStream, asyncio.TimerHandle] = {}
 
-    def end(self, stream: EventStream) -> None:
-        """The node ends a chunked stream at the goodbye, and any other when it is closed."""
+    def end(self, stream: EventStream, was_released: bool) -> None:
+        """The node ends a chunked stream at the goodbye, and any other when it is closed.
+
+        A proxy does not pass the goodbye on, so a stream is kept only if it ends in any case.
+        """
         if not stream.is_idle:
             stream.say_goodbye()
-        if not stream.is_chunked:
+        if not stream.is_chunked or not (stream.is_idle or was_released):
             stream.close()
             return
         if len(self._expiries) >= SPARE_MAX:

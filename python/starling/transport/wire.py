@@ -1,9 +1,8 @@
-"""HTTP/1.1 over a Unix socket or TLS: one connection that is kept, and one stream of events.
+"""HTTP/1.1 over a Unix socket or TLS: one connection that is kept.
 
     Connection   idle ──ask──> waiting ──answer──> idle | lost
-    EventStream  opening ──200──> streaming ──> ended | idle, if it came in chunks
 
-Nothing here knows what a request means. Both belong to one event loop.
+Nothing here knows what a request means. A connection belongs to one event loop.
 """
 
 from __future__ import annotations
@@ -13,7 +12,6 @@ import functools
 import math
 import re
 import sys
-from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Protocol, TypeAlias, cast
@@ -21,15 +19,14 @@ from urllib.parse import quote
 
 from ..codec.values import from_json, to_json, without_halves
 from ..durations import Duration, in_seconds
-from ..errors import Error, Invalid, error_of
+from ..errors import Invalid, error_of
 from ..named_errors import NodeUnreachable, TimedOut
 from .proxies import Chunks, is_proxy_failure
 
 Reply: TypeAlias = tuple[int, bytes]  # HTTP status and body
-Event: TypeAlias = tuple[str, Any]  # its name and its document
 
+IN_CHUNKS, UNTIL_CLOSED = -1, -2  # in place of the length of a body
 READ_BYTES = 64 * 1024
-EVENTS_MAX = 256  # that wait for whoever takes them; then the node waits
 REQUEST_EVENT = "starling.request"  # for audit hooks, such as that of replay/guard.py
 HOST_HEADER = b"Host: localhost\r\n"  # a remote session puts its own headers in its place
 
@@ -42,7 +39,6 @@ _COUNTS = 200, b'{"counts":true}'  # the usual response to a step and to a resul
 _LENGTH = re.compile(rb"\r\ncontent-length: *(\d+)\r\n", re.IGNORECASE)
 _CLOSES = re.compile(rb"\r\nconnection: *close", re.IGNORECASE).search
 _CHUNKED = re.compile(rb"\r\ntransfer-encoding: *chunked", re.IGNORECASE).search
-_EVENT = re.compile(rb"event: (\w+)\ndata: ").match
 _PLAIN = re.compile(r"[\w.~/-]*", re.ASCII).fullmatch  # quote() would change only slashes
 
 
@@ -156,19 +152,27 @@ def document_in(reply: Reply) -> Any:
 
 @functools.lru_cache(maxsize=256)  # most responses of a node have one of a few heads
 def parsed_head(head: bytes) -> tuple[int, int, bool]:
-    """The status, the length of the body, and whether the connection closes after it."""
+    """The status, the length of the body, and whether the connection closes after it.
+
+    A proxy may send no length, and then this returns IN_CHUNKS or UNTIL_CLOSED for it.
+    """
+    status, closes = int(head[9:12]), bool(_CLOSES(head))
+    if status in (204, 304):
+        return status, 0, closes
+    if _CHUNKED(head):
+        return status, IN_CHUNKS, closes
     length = _LENGTH.search(head + b"\r\n")
-    return int(head[9:12]), int(length[1]) if length else 0, bool(_CLOSES(head))
+    return (status, int(length[1]), closes) if length else (status, UNTIL_CLOSED, True)
 
 
-def _needs_reconnection(remote: Remote | None, token: str, reply: Reply) -> bool:
+def needs_reconnection(remote: Remote | None, token: str, reply: Reply) -> bool:
     """Whether the token has been renewed, or a proxy has lost the node."""
     if remote is None:
         return False
     return is_proxy_failure(*reply) or (reply[0] == 401 and token != remote.token())
 
 
-def _with_small_reads(transport: Any) -> asyncio.Transport:
+def with_small_reads(transport: Any) -> asyncio.Transport:
     """asyncio allocates 256 KiB for each read, for which malloc may map and unmap memory."""
     with suppress(AttributeError):  # another event loop has buffers of its own
         transport.max_size = READ_BYTES
@@ -181,6 +185,7 @@ class Connection(asyncio.Protocol):
     __slots__ = (
         "_answer",
         "_body",
+        "_chunks",
         "_early",
         "_head",
         "_loop",
@@ -201,7 +206,8 @@ class Connection(asyncio.Protocol):
         self._answer: asyncio.Future[Reply] | None = None
         self._head = b""  # of a response that arrives in several parts
         self._body: list[bytes] = []
-        self._missing = 0  # bytes of the body
+        self._missing: float = 0  # bytes of the body
+        self._chunks: Chunks | None = None
         self._early: Reply | None = None  # a node with too many connections does not wait
         self.is_open = False
         self.remote: Remote | None = None
@@ -232,29 +238,39 @@ class Connection(asyncio.Protocol):
             self._transport.abort()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = _with_small_reads(transport)
+        self._transport = with_small_reads(transport)
         self.is_open = True
 
     def data_received(self, data: bytes) -> None:
-        if self._body:
-            self._body.append(data)
-            self._missing -= len(data)
-            if self._missing > 0:
-                return
-            head, body = self._head, b"".join(self._body)
-            self._body.clear()
-        else:
-            head, found, body = (self._head + data).partition(b"\r\n\r\n")
+        if not self._body:
+            head, found, data = (self._head + data).partition(b"\r\n\r\n")
             if not found:
                 self._head = head
                 return
-        status, length, closes = parsed_head(head)
-        if len(body) < length:
-            self._head, self._body, self._missing = head, [body], length - len(body)
-            return
+            status, length, closes = parsed_head(head)
+            if 0 <= length <= len(data):
+                self._head = b""
+                self._deliver((status, data[:length]), closes)
+                return
+            self._head, self._missing = head, length if length >= 0 else math.inf
+            self._chunks = Chunks() if length == IN_CHUNKS else None
+        self._body.append(data if self._chunks is None else self._chunks.decode(data))
+        self._missing -= len(data)
+        if self._missing <= 0 or (self._chunks is not None and self._chunks.has_ended):
+            self._deliver_parts()
+
+    def eof_received(self) -> None:
+        if self._body and parsed_head(self._head)[1] == UNTIL_CLOSED:
+            self._deliver_parts()
+
+    def _deliver_parts(self) -> None:
+        (status, _, closes), body = parsed_head(self._head), b"".join(self._body)
         self._head = b""
-        reply = status, body[:length]
-        is_lost = _needs_reconnection(self.remote, self._token, reply)
+        self._body.clear()
+        self._deliver((status, body), closes)
+
+    def _deliver(self, reply: Reply, closes: bool) -> None:
+        is_lost = needs_reconnection(self.remote, self._token, reply)
         if closes or is_lost:
             self.is_open = False
             self.close()
@@ -275,196 +291,6 @@ class Connection(asyncio.Protocol):
             is_unread = self.remote is None and isinstance(cause, ConnectionError)
             answer.set_exception(Unsent() if is_unread else Broken())
         self._lost(self)
-
-
-class EventStream(asyncio.Protocol):
-    """The events of a stream, no faster than they are taken."""
-
-    __slots__ = (
-        "_chunks",
-        "_events",
-        "_holds_lock",
-        "_input",
-        "_length",
-        "_loop",
-        "_lost",
-        "_over",
-        "_parts",
-        "_status",
-        "_token",
-        "_transport",
-        "_wake",
-        "remote",
-    )
-
-    def __init__(
-        self, loop: asyncio.AbstractEventLoop, lost: Callable[[EventStream], None]
-    ) -> None:
-        self._loop = loop
-        self._lost = lost
-        self._transport: asyncio.Transport | None = None
-        self._wake: asyncio.Future[None] | None = None
-        self.remote: Remote | None = None
-        self._token = ""  # of the latest request
-        self.reset()
-
-    def reset(self) -> None:
-        """Forgets the previous stream of this connection."""
-        self._input = b""
-        self._parts: list[bytes] = []  # of a long line, which are joined once
-        self._status = 0
-        self._length = 0  # of the body of an error, if the head has it
-        self._chunks: Chunks | None = None
-        self._holds_lock = False
-        self._events: deque[Event] = deque()
-        self._over: Exception | None = None
-
-    @property
-    def is_chunked(self) -> bool:
-        return self._status == 200 and self._chunks is not None
-
-    @property
-    def is_idle(self) -> bool:
-        """Whether the stream has ended, and its connection can take another request."""
-        is_open = self._transport is not None and not self._transport.is_closing()
-        return is_open and self._status == 200 and bool(self._chunks and self._chunks.has_ended)
-
-    def open(self, request: bytes, keeps_connection: bool = False) -> None:
-        """Requests the stream. Its first event, "opened", comes from this package."""
-        assert self._transport is not None
-        if self.remote is not None:
-            self._token = self.remote.token()
-            request = self.remote.authorized(request, self._token)
-        header = b"Starling-Stream: chunked" if keeps_connection else b"Connection: close"
-        self._transport.resume_reading()  # the previous stream may have paused it
-        self._transport.write(request.replace(b"\r\n", b"\r\n" + header + b"\r\n", 1))
-
-    def say_goodbye(self) -> None:
-        """Lets a remote node release the stream's lock at once, instead of at its expiry."""
-        if self.remote is not None and self._transport and not self._transport.is_closing():
-            self._transport.write(b"\n")
-
-    async def next(self) -> Event:
-        """The next event; Broken or the node's error when the stream is over."""
-        while not self._events:
-            if self._over is not None:
-                raise self._over
-            self._wake = self._loop.create_future()
-            await self._wake
-        event = self._events.popleft()
-        if len(self._events) in (0, EVENTS_MAX // 2) and self._over is None:
-            cast(asyncio.Transport, self._transport).resume_reading()
-        if self.remote is not None:
-            # A lock outlives a lost connection, but not its token, so its holder needs the error.
-            self._holds_lock = self._holds_lock or event[0] == "held"
-            is_refusal = event[0] == "error" and event[1].get("name", "").startswith("token_")
-            if is_refusal and not self._holds_lock and self._token != self.remote.token():
-                raise Broken
-        return event
-
-    def close(self) -> None:
-        if self._transport is not None:
-            self._transport.abort()
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = _with_small_reads(transport)
-
-    def data_received(self, data: bytes) -> None:
-        self._read(data if self._chunks is None else self._chunks.decode(data))
-        has_ended = self._chunks is not None and self._chunks.has_ended
-        if self._status == 200 and has_ended:
-            self._over = Broken()
-            self._wake_up()
-        elif self._status != 200 and (has_ended or 0 < self._length <= len(self._input)):
-            self.close()  # connection_lost() makes the error
-
-    def _read(self, data: bytes) -> None:
-        if self._status == 200 and b"\n" not in data:
-            self._parts.append(data)
-            return
-        is_large = len(self._parts) > 1
-        if any(self._parts):  # they have no line break, so they are not searched again
-            events = data.split(b"\n\n")
-            events[0] = b"".join((self._input, *self._parts, events[0]))
-        else:
-            self._input += data
-            if not self._status and not self._read_head():
-                return
-            if self._status != 200:
-                return
-            events = self._input.split(b"\n\n")
-        self._parts.clear()
-        self._input = events.pop()
-        self._events.extend(map(_event_in, events))
-        if len(self._events) >= EVENTS_MAX or (is_large and self._events):
-            cast(asyncio.Transport, self._transport).pause_reading()
-        self._wake_up()
-
-    def _read_head(self) -> bool:
-        head, found, rest = self._input.partition(b"\r\n\r\n")
-        if found:
-            if _CHUNKED(head):
-                self._chunks = Chunks()
-                rest = self._chunks.decode(rest)
-            self._status, self._length, _ = parsed_head(head)
-            self._input = rest
-            if self._status == 200:
-                self._events.append(("opened", None))
-        return bool(found)
-
-    def _wake_up(self) -> None:
-        wake, self._wake = self._wake, None
-        if wake is not None and not wake.done():
-            wake.set_result(None)
-
-    def connection_lost(self, cause: Exception | None) -> None:
-        self._over = Broken()
-        is_lost = _needs_reconnection(self.remote, self._token, (self._status, self._input))
-        if self._status not in (0, 200) and not is_lost:
-            try:
-                document_in((self._status, self._input))
-            except Error as refusal:
-                self._over = refusal
-        self._wake_up()
-        self._lost(self)
-
-
-def _event_in(text: bytes) -> Event:
-    if (usual := _EVENT(text)) and text.find(b"\n", usual.end()) < 0:
-        return usual[1].decode(), from_json(text[usual.end() :])
-    name, data = "", []
-    for line in text.split(b"\n"):
-        field, _, value = line.partition(b": ")
-        if field == b"event":
-            name = value.decode()
-        elif field == b"data":
-            data.append(value)
-    return name, from_json(b"\n".join(data)) if data else None
-
-
-# A stream that ended with one of these errors may succeed when it is opened again.
-_PASSING_ERRORS = (
-    "calls_waiting",
-    "commit_stalled",
-    "connection_lost",
-    "disk_low",
-    "disk_stalled",
-    "memory_low",
-    "node_closed",
-    "node_unreachable",
-    "not_ready",
-    "overloaded",
-    "timed_out",
-    "too_many_connections",
-)
-
-
-def unless_refused(event: Event) -> Event:
-    """The node may refuse a stream after it has sent the status 200."""
-    name, document = event
-    if name == "error" and document.get("name") not in _PASSING_ERRORS:
-        raise error_of(400, document)
-    return event
 
 
 def unreachable(path: str, cause: OSError) -> NodeUnreachable:

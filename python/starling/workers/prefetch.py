@@ -11,7 +11,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from contextvars import copy_context
 from dataclasses import dataclass, field
 
 from ..errors import Error
@@ -30,7 +29,6 @@ class Prefetched:
         give_back: Callable[[list[str]], None],
     ) -> None:
         self._loop = asyncio.get_running_loop()
-        self._context = copy_context()  # a run must not inherit the variables of the one before
         self._free = slots
         self._start = start
         self._give_back = give_back
@@ -54,7 +52,7 @@ class Prefetched:
             self._free += 1
             return
         _, work = self._waiting.pop(next(iter(self._waiting)))
-        self._context.run(self._start, work)
+        self._start(work)
 
     def stop(self, id: str) -> None:
         if self._waiting.pop(id, None):

@@ -25,12 +25,13 @@ from types import AsyncGeneratorType, GeneratorType
 from typing import Any, Literal, TypeVar
 
 from ..adapters.outages import as_signal
-from ..errors import Reject, Retry
+from ..errors import Reject, Retry, is_retry_later
 from ..transport import forks
 from .worker_threads import UNPOOLED, Jobs, SlotThreads
 
 REASON_BYTES = 256
 AFTER_MAX = 30 * 86400.0  # seconds; the longest delay of Retry
+RETRY_LATER_MS = 1000  # the delay after the node has refused a call of a handler for now
 CLOSED = "closed"  # why a run is stopped when its own client stops
 
 DATA_TYPES = {dict, list, str, int, float, bool, type(None)}  # quicker to test than Awaitable
@@ -277,6 +278,8 @@ def outcome_of(error: BaseException) -> Outcome:
         reason = f"invalid Retry(after={after!r}): expected a number of seconds"
         return Outcome("failed", reason=reason_of(reason), error=error)
     reason = f"{type(cause).__name__}: {reason_of(cause)}".removesuffix(": ")
+    if is_retry_later(cause):
+        return Outcome("retry", reason=reason_of(reason), after_ms=RETRY_LATER_MS, error=cause)
     return Outcome("failed", reason=reason_of(reason), error=cause)
 
 

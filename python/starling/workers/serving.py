@@ -15,9 +15,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Coroutine, Hashable
 from contextlib import suppress
+from contextvars import Context, copy_context
 from typing import Any
 
-from ..errors import Error, Failed, Overloaded
+from ..errors import Error, Failed, Overloaded, is_retry_later
 from ..named_errors import (
     CommitStalled,
     ConnectionLost,
@@ -77,6 +78,7 @@ class Serving:
         self.was_accepted = False  # by the node, at any time
         self._is_retired = False
         self._is_closed = False
+        self._context = Context()  # of the reader, with which each run begins
         self._terms: Hashable = None  # what it asks of the node; None is equal to no other terms
 
     # ---- for subclasses to define
@@ -130,6 +132,7 @@ class Serving:
         return self._loop.create_task(self._say_farewell() if is_open else asyncio.sleep(0))
 
     async def _serve(self, after: list[asyncio.Task[None]]) -> None:
+        self._context = copy_context()
         try:
             if after:
                 await asyncio.wait(after)
@@ -208,7 +211,8 @@ class Serving:
     def _begin(self, run: Run, work: Coroutine[Any, Any, None]) -> None:
         """`work` must remove the run from `_runs` when it ends."""
         self._runs.add(run)
-        run.job = self._loop.create_task(work)
+        # The end of one run may begin the next, which must not inherit its context variables.
+        run.job = self._loop.create_task(work, context=self._context.copy())
 
     async def _execute(self, run: Run, arguments: tuple[Any, ...]) -> Outcome:
         """Calls the handler as soon as the run has a slot (I1, I2)."""
@@ -236,6 +240,8 @@ class Serving:
             )
             if outcome.end == "failed" and not is_expected:
                 log.error("%s: the handler failed on %s", self.name, run.id, exc_info=error)
+            elif is_retry_later(error):
+                log.warning("%s: %s has to wait: %s", self.name, run.id, outcome.reason)
             if outcome.pauses and not self._can_pause:
                 log.error("%s: Retry(pause=True) pauses only a skill; call mesh.pause()", self.name)
         finally:

@@ -15,7 +15,8 @@ import pytest
 from fake_node import DROP, HANG, fake_node
 
 import starling
-from starling.transport.wire import Broken, Connection, EventStream, Unsent, path_of
+from starling.transport.event_stream import EventStream
+from starling.transport.wire import Broken, Connection, Unsent, path_of
 
 
 def drops_once(answer: Any) -> Any:

@@ -8,6 +8,7 @@ import shutil
 from contextlib import aclosing, closing
 from pathlib import Path
 from typing import TypedDict
+from unittest.mock import Mock
 
 import pytest
 from lone_node import LoneNode
@@ -15,6 +16,7 @@ from mesh import await_true
 
 import starling
 from starling.transport.proxies import Chunks
+from starling.transport.wire import Connection
 
 UNPACKED = Path(__file__).parents[3] / "build/nginx/usr/sbin"  # by scripts/python
 NGINX = shutil.which("nginx", path=f"{UNPACKED}:{os.environ['PATH']}:/usr/sbin")
@@ -53,6 +55,43 @@ def test_chunks_are_decoded_wherever_they_are_split():
         chunks = Chunks()
         parts = [chunks.decode(data[at : at + size]) for at in range(0, len(data), size)]
         assert b"".join(parts) == b"a\n\n0\r\n3456789"
+
+
+@pytest.mark.parametrize(
+    "rest",
+    [
+        b"Content-Length: 5\r\n\r\nhello",
+        b"Transfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n3\r\nllo\r\n0\r\nAge: 1\r\n\r\n",
+        b"Connection: close\r\n\r\nhello",
+    ],
+)
+async def test_a_response_is_read_in_each_framing_wherever_it_is_split(rest):
+    data = b"HTTP/1.1 200 OK\r\n" + rest
+    for size in range(1, len(data) + 1):
+        connection = Connection(asyncio.get_running_loop(), lambda _: None)
+        connection.connection_made(Mock())
+        reply = connection.ask(b"GET")
+        for at in range(0, len(data), size):
+            assert not reply.done()
+            connection.data_received(data[at : at + size])
+        if b"close" in rest:
+            connection.eof_received()
+        assert reply.result() == (200, b"hello")
+
+
+async def test_a_waiter_that_gives_up_leaves_no_stream_open(node, url):
+    async with starling.connect(url=url) as far, starling.connect(node=node.socket) as near:
+        async with near.lease("printer"):
+            with pytest.raises(TimeoutError):
+                async with asyncio.timeout(1), far.lease("printer", term=600, timeout=60):
+                    pass
+            await asyncio.sleep(0.01)
+            assert not far._node._streams
+            while "/v1/holds" not in (node.folder / "access").read_text():  # nginx has ended it
+                await asyncio.sleep(0.05)
+            await far.status()
+        async with near.lease("printer", timeout=10):
+            pass
 
 
 def test_a_stream_is_unbuffered_and_its_session_keeps_a_lock_on_the_tcp_port(node):

@@ -106,12 +106,9 @@ async def test_many_claims_at_once_are_all_granted(dev: PrivateMesh) -> None:
         await asyncio.gather(*(claim((ann, bob)[number % 2], number) for number in range(40)))
 
 
-@pytest.mark.parametrize(
-    ("error", "unfinished"),
-    [(asyncio.CancelledError, 1), (TimeoutError, 1), (SystemExit, 1), (ValueError, 0)],
-)
-async def test_an_interrupted_act_is_unfinished(
-    dev: PrivateMesh, error: type[BaseException], unfinished: int
+@pytest.mark.parametrize("error", [asyncio.CancelledError, SystemExit, ConnectionResetError])
+async def test_an_act_that_raises_is_unfinished(
+    dev: PrivateMesh, error: type[BaseException]
 ) -> None:
     key = f"starling/acts/{error.__name__}"
     async with starling.connect("ann") as mesh:
@@ -123,7 +120,7 @@ async def test_an_interrupted_act_is_unfinished(
             async with mesh.act(key, "fail", timeout=0):
                 raise ValueError("an act that fails clears no unfinished one")
         async with mesh.act(key, "look", timeout=0) as act:
-            assert (act.record, len(act.unfinished)) == (None, unfinished)
+            assert (act.record, [x["what"] for x in act.unfinished]) == (None, ["send", "fail"])
 
 
 async def test_a_lock_object_serves_one_block_at_a_time(dev: PrivateMesh) -> None:

@@ -61,8 +61,9 @@ def test_run_from_a_checkpoint_that_never_existed_is_refused(mesh: Any, durabili
 
 @pytest.mark.parametrize("durability", DURABILITIES)
 @pytest.mark.parametrize("is_new", [False, True])
+@pytest.mark.parametrize("is_shared", [False, True])
 def test_read_during_an_overtaken_turn_does_not_hide_the_conflict(
-    mesh: Any, durability: str, is_new: bool
+    mesh: Any, durability: str, is_new: bool, is_shared: bool
 ) -> None:
     saver, rival, config = Saver(mesh), echo(Saver(mesh)), thread()
     watcher = disturbed(Saver(mesh), lambda: None)
@@ -74,7 +75,8 @@ def test_read_during_an_overtaken_turn_does_not_hide_the_conflict(
         while durability == "async" and watcher.get_state(config).next != ("slow",):
             assert time.monotonic() < give_up
             time.sleep(0.01)  # LangGraph is still writing the turn's checkpoint
-        echo(Saver(mesh)).update_state(config, {"notes": ["rival"]}, as_node="echo")
+        other = echo(saver if is_shared else Saver(mesh))
+        other.update_state(config, {"notes": ["rival"]}, as_node="echo")
         saver.get_tuple(config)
 
     graph = disturbed(saver, overtake_and_read)

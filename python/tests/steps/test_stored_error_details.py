@@ -5,6 +5,7 @@ from collections import OrderedDict
 from dataclasses import dataclass
 from types import MappingProxyType, ModuleType, SimpleNamespace
 
+import httpx
 import pytest
 
 from starling.steps.stored_errors import replayed_error, stored_error
@@ -44,6 +45,25 @@ def detail_of(detail):
     assert "hidden" not in str(stored)
     assert sum(len(each.encode()) for each in stored.values()) < 16_000
     return replayed_error(stored).detail
+
+
+def test_the_chain_of_causes_is_kept_even_if_it_is_a_circle():
+    chain = [RuntimeError("top"), ValueError("upper"), OSError(2, "lower"), KeyError("root")]
+    for error, cause in zip(chain, [*chain[1:], chain[0]], strict=True):
+        error.__cause__ = cause
+    copy = replayed_error(stored_error(chain[0])).__cause__.__cause__
+    assert (type(copy), copy.errno, copy.__cause__.args) == (FileNotFoundError, 2, ("root",))
+
+
+def test_a_request_keeps_its_url_without_its_secrets():
+    url = "https://ann:hidden@shop.example/orders?key=hidden"
+    request = httpx.Request("POST", url, headers={"Authorization": "hidden"}, json={"a": "hidden"})
+    response = httpx.Response(404, request=request)
+    stored = stored_error(httpx.HTTPStatusError("gone", request=request, response=response))
+    assert "hidden" not in str(stored)
+    copy = replayed_error(stored)
+    for each in copy.request.url, copy.response.url:
+        assert (each.host, each.path) == ("shop.example", "/orders")
 
 
 @pytest.mark.parametrize("kind", [Fields, Record])

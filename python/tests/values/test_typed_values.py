@@ -41,6 +41,22 @@ class Row(TypedDict):
     count: int
 
 
+class Invoice(TypedDict):
+    total: Decimal
+    parts: list[Invoice]
+
+
+async def test_the_fields_of_a_typed_dict_are_decoded() -> None:
+    async with starling.connect("ann") as mesh:
+
+        @mesh.skill("typed-invoice")
+        async def double(invoice: Invoice) -> str:
+            return str(2 * invoice["parts"][0]["total"])
+
+        part = Invoice(total=Decimal("12.50"), parts=[])
+        assert await mesh.offer("typed-invoice", Invoice(total=Decimal(), parts=[part])) == "25.00"
+
+
 async def test_payload_and_result_are_decoded() -> None:
     async with starling.connect("ann") as mesh:
 
