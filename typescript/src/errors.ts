@@ -3,7 +3,7 @@
 import * as generated from "./generated/errors.js";
 import {
   CommitStalled, Conflict, ConnectionLost, errorClasses, Failed, Invalid, NodeClosed,
-  NodeUnreachable, NotFound, Overloaded, TimedOut, Unknown,
+  NodeUnreachable, NoQuorum, NotFound, Overloaded, TimedOut, Unknown,
 } from "./generated/errors.js";
 import type { Error as ErrorDocument } from "./generated/routes.js";
 import { shareClass, TextDecoder } from "./host.js";
@@ -66,6 +66,18 @@ export function isSignal(error: unknown): error is Retry | Reject | Decline {
   return error instanceof Retry || error instanceof Reject || error instanceof Decline;
 }
 
+/** Whether the node has refused a call only for now, which is no fault of a handler's work. */
+export function isRetryLater(error: unknown): boolean {
+  if (error instanceof AggregateError) {
+    const members = causesOf(error);
+    return members.length > 0 && members.every(isRetryLater);
+  }
+  return error instanceof Overloaded || error instanceof NoQuorum;
+}
+
+/** The milliseconds that work waits after such an error. */
+export const RETRY_LATER = 1000;
+
 const PASSING = [NodeUnreachable, ConnectionLost, NodeClosed, TimedOut, Overloaded, CommitStalled];
 
 /** Whether the same request may succeed when the node is back, or the error is one of `more`. */
@@ -106,10 +118,34 @@ export function withoutSecrets(text: string): string {
   return text.replace(URL_SECRET, "$1$2***");
 }
 
+/** The members of an AggregateError, and the `cause`. */
+export function causesOf(error: unknown): unknown[] {
+  if (!(error instanceof Error)) return [];
+  const members: unknown = error instanceof AggregateError ? error.errors : [];
+  const cause = error.cause === undefined ? [] : [error.cause];
+  return [...(Array.isArray(members) ? (members as unknown[]) : []), ...cause];
+}
+
+const CAUSES_SHOWN = 8;
+
+/** The error and what it wraps, outermost first. `fetch` gives its real reason only there. */
+export function withCauses(error: unknown): unknown[] {
+  const found = new Set([error]);
+  for (const each of found) {
+    for (const cause of causesOf(each)) if (found.size <= CAUSES_SHOWN) found.add(cause);
+  }
+  return [...found];
+}
+
 /** A reason that the node accepts, for anything that a handler can throw. */
 export function reasonOf(error: unknown, bytes?: number): string {
   try {
-    return cut(withoutSecrets(isSignal(error) ? error.message : String(error)), bytes);
+    let text = isSignal(error) ? error.message : String(error);
+    for (const cause of isSignal(error) ? [] : withCauses(error).slice(1)) {
+      const said = cause instanceof Error ? cause.message : String(cause);
+      if (!text.includes(said)) text += `; caused by ${String(cause)}`;
+    }
+    return cut(withoutSecrets(text), bytes);
   } catch {
     return "an error that has no text";
   }

@@ -1,6 +1,6 @@
 // What a call knows about the handler and the step whose code makes it.
 
-import { AsyncLocalStorage } from "node:async_hooks";
+import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { shared } from "./host.js";
 import type { Attempt } from "./steps/attempt.js";
 import type { Call } from "./steps/call.js";
@@ -43,9 +43,13 @@ export interface Scope {
 
 export const scopes = shared("scopes", () => new AsyncLocalStorage<Scope | undefined>());
 
-/** Also awaits the result in the scope, because a lazy thenable begins its work only then. */
+/**
+ * Also awaits the result in the scope, because a lazy thenable begins its work only then. In a
+ * resource of its own, the work's `enterWith()` reaches neither the caller nor a later run.
+ */
 export function runIn<T>(scope: Scope, work: () => T | PromiseLike<T>): Promise<T> {
-  return scopes.run(scope, async () => await work());
+  return new AsyncResource("starling").runInAsyncScope(
+    () => scopes.run(scope, async () => await work()));
 }
 
 /** The scope of a handler. Any producer may have set the traceparent of an event. */

@@ -1,13 +1,16 @@
 // Common JavaScript that must not lose work, repeat it or hang.
 
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runInNewContext } from "node:vm";
 import { z } from "zod";
-import { connect, type Mesh, type Transaction } from "../src/index.js";
+import {
+  connect, MemoryLow, type Mesh, NoQuorum, Reject, type Transaction, ValueUnavailable,
+} from "../src/index.js";
 import { agentAt, spawnShop, suspended } from "./harness.js";
 import { eventually, type Nodes, startNodes } from "./nodes.js";
 
@@ -40,6 +43,64 @@ test("what a validator computes is equal in all runs, and a constant is not stor
   await mesh.offer("defaults", { salt: "" }, { id: "defaults" });
   assert.deepEqual(seen, [seen[0], seen[0]]);
   assert.doesNotMatch(JSON.stringify(await mesh.task("defaults")), /a secret/);
+});
+
+test("a refusal of the node uses no attempt of a task, a step or an event", async (t) => {
+  const [agent, left] = [agentAt(t, nodes.address()), { task: 2, step: 2, event: 2 }];
+  const refuse = (kind: keyof typeof left): void => {
+    if (left[kind]-- > 0) throw left[kind] ? new MemoryLow("full") : new NoQuorum("alone");
+  };
+  agent.skill("refused", { attempts: 1 }, async (_: null, task) => {
+    refuse("task");
+    await task.step("call", () => refuse("step"), { attempts: 1, backoff: 1 });
+    return "done";
+  });
+  agent.on("refused", { group: "refused", attempts: 1 }, () => refuse("event"));
+  await agent.start();
+  await mesh.publish("refused", null);
+  assert.equal(await mesh.offer("refused"), "done");
+  await eventually(() => left.event < 0);
+});
+
+test("no run begins with what an earlier one has entered", async (t) => {
+  const [agent, seen] = [agentAt(t, nodes.address()), [] as unknown[]];
+  const tenant = new AsyncLocalStorage<string>();
+  const handle = (): void => {
+    seen.push(tenant.getStore());
+    tenant.enterWith("acme");
+  };
+  agent.skill("entered", handle);
+  agent.on("entered", { group: "entered" }, handle);
+  await agent.start();
+  for (let n = 0; n < 5; n++) {
+    await Promise.all([mesh.offer("entered"), mesh.publish("entered", n)]);
+  }
+  await eventually(() => seen.length === 10);
+  assert.deepEqual(new Set(seen), new Set([undefined]));
+});
+
+test("a dead letter shows the errors that its error wraps", async (t) => {
+  const [agent, cause] = [agentAt(t, nodes.address()), new RangeError("no total")];
+  const errors = [
+    new Error("no invoice", { cause: new Error("no row", { cause }) }),
+    new Reject("damaged", { cause }), new AggregateError([cause]),
+  ];
+  agent.skill("wraps", { attempts: 1 }, (index: number, task) =>
+    task.step("load", () => Promise.reject(errors[index] as Error)));
+  await agent.start();
+  for (const index of errors.keys()) {
+    await assert.rejects(mesh.offer("wraps", index, { id: `wraps-${index}` }));
+    assert.match(JSON.stringify(await mesh.task(`wraps-${index}`)), /RangeError: no total/);
+  }
+});
+
+test("a repeated update does not return the value of a later one", async () => {
+  const terms = "x".repeat(2000);
+  const draw = (id: string) => mesh.update<{ last: number }>(
+    "strict/ledger", (value) => ({ last: (value?.last ?? 0) + 1, terms }), { id });
+  await draw("order-17");
+  await draw("order-18");
+  await assert.rejects(draw("order-17"), ValueUnavailable);
 });
 
 test("a short timer ends its wait, although the task is suspended early", async (t) => {

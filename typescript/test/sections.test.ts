@@ -89,14 +89,14 @@ test("a lease of a cancelled task is released, although its function never ends"
   assert.equal(await bob.lease("task", () => "mine", { timeout: "30s" }), "mine");
 });
 
-test("an act writes when it returns, and only an interrupted one is unfinished", async () => {
+test("an act writes when it returns, and one that throws is unfinished", async () => {
   const act = <T>(work: (act: Act) => T) => ann.act("strict/a", "sell", work);
   const over = await act((each) => (each.set({ a: 1 }), each));
   assert.throws(() => over.set({ a: 2 }), ActOver);
   await assert.rejects(act((each) => (each.set({ a: 3 }), assert.fail("plain"))), /plain/);
   await assert.rejects(act(() => AbortSignal.abort().throwIfAborted()), { name: "AbortError" });
   const seen = await act((each) => [over.record, each.record, each.unfinished.length]);
-  assert.deepEqual(seen, [undefined, { a: 1 }, 1]);
+  assert.deepEqual(seen, [undefined, { a: 1 }, 2]);
 });
 
 test("a write in an act is its own, unless another connection makes it", async () => {

@@ -1,7 +1,7 @@
 // Reads, updates, transactions and watches of keys.
 
 import { isDeepStrictEqual } from "node:util";
-import { Conflict, Invalid, KeyMissing } from "../errors.js";
+import { Conflict, Invalid, KeyMissing, ValueUnavailable } from "../errors.js";
 import type * as api from "../generated/routes.js";
 import { performance } from "../host.js";
 import {
@@ -57,11 +57,21 @@ export type Transaction = Pick<Draft, "get" | "set" | "delete" | "publish">;
 /** It returns undefined if another client has written first. */
 type Commit = (method: string, path: string, fields: Fields) => Promise<api.Written | undefined>;
 
-async function typedEntry<T, E extends Pick<Entry, "key" | "value">>(
+async function typedEntry<T, E extends Pick<api.Entry, "key" | "value">>(
   entry: E, options: Returns<T>,
 ): Promise<Omit<E, "value"> & { value: T }> {
   const value = await validated(options.returns, entry.value, `the value of "${entry.key}"`);
   return { ...entry, value };
+}
+
+/** Null or undefined would pass for the key's value. */
+function withoutValue<E extends { key: string }>(entry: E): E {
+  const get = (): never => {
+    throw new ValueUnavailable(
+      `no reachable node has the value of "${entry.key}", or it is a set that is too large to read`,
+      { hint: "test `unavailable` first" });
+  };
+  return Object.defineProperty({ ...entry }, "value", { get, enumerable: false });
 }
 
 /** The part of `Mesh` that reads and writes keys. */
@@ -100,7 +110,8 @@ export class Keys {
     const { returns, signal } = options;
     for await (const page of this.session.pages<api.Entry>("/v1/state", query, signal)) {
       for (const entry of page) {
-        yield returns ? await typedEntry(entry, options) : (entry as Entry<T>);
+        if (entry.unavailable && entry.value == null) yield withoutValue(entry) as Entry<T>;
+        else yield returns ? await typedEntry(entry, options) : (entry as Entry<T>);
         signal?.throwIfAborted();
       }
     }
@@ -121,7 +132,8 @@ export class Keys {
       for (const taken of watched.take(item.event === "state" ? item.data : undefined)) {
         options.signal?.throwIfAborted();
         const change = taken.deleted ? await this.#leftBy(taken, watched, options) : taken;
-        if (change.deleted || change.unavailable) yield change as Change<T>;
+        if (change.deleted) yield change;
+        else if (change.unavailable) yield withoutValue(change) as Change<T>;
         else yield await typedEntry(change, options);
       }
     }
@@ -180,7 +192,9 @@ export class Keys {
    *
    * The function runs again if another client writes first, so it must have no other effect. In a
    * step the call needs an `id`. A repetition of an id does not call the function, and returns the
-   * value of the first call, or the current one if the history has lost that.
+   * value of the first call.
+   *
+   * @throws ValueUnavailable if it is a repetition, and the history has lost that value.
    */
   async update<T>(
     key: string, change: (value: T | undefined) => T | PromiseLike<T>,
@@ -290,7 +304,7 @@ export class Keys {
     });
   }
 
-  /** The value of a write. If the history has lost it, the `known` or the current one. */
+  /** The value of a write. `known` is that of this call, which may have been a repetition. */
   async #valueOf(key: string, written: api.Written, known?: { value: unknown }): Promise<unknown> {
     if (written.values) return written.values[0];
     if (known && written.sequence === undefined) return known.value;
@@ -300,7 +314,9 @@ export class Keys {
     for await (const change of changes) {
       if (change.version === written.version && !change.value_gone) return change.value;
     }
-    return (known ?? entry)?.value;
+    throw new ValueUnavailable(
+      `an earlier call with this id has updated "${key}", and its value is no longer stored`,
+      { hint: "catch ValueUnavailable if you do not need the value", changed: "yes" });
   }
 }
 

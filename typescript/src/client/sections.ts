@@ -43,7 +43,7 @@ export interface Act<Value = unknown> extends Held {
   /** The value at the start of the act, or undefined if the key had none. */
   readonly record: Value | undefined;
   /**
-   * The earlier acts that were interrupted. Their effects may have happened. An act that was
+   * The earlier acts that crashed or threw. Their effects may have happened. An act that was
    * aborted while it began can be among them, although its function never ran.
    */
   readonly unfinished: readonly api.Act[];
@@ -76,11 +76,6 @@ export interface ReservationOptions extends Abortable {
   timeout?: Duration;
 }
 
-/** Whether a function was cut short, so that nothing says which of its effects happened. */
-function isInterruption(error: unknown): boolean {
-  return ["AbortError", "TimeoutError"].includes((error as Error | undefined)?.name ?? "");
-}
-
 /** The part of `Mesh` that holds something while a function runs. */
 export class Sections extends Operations {
   /**
@@ -110,9 +105,8 @@ export class Sections extends Operations {
   /**
    * Runs the function as an act, which is an exclusive section on a strict key.
    *
-   * What it passes to `act.set()` is written when it returns. If it throws, nothing is written. If
-   * its `signal` was aborted by then, or the error is an `AbortError` or a `TimeoutError`, the next
-   * act finds this one in `unfinished`.
+   * What it passes to `act.set()` is written when it returns. If it throws, nothing is written, and
+   * the next act finds this one in `unfinished`.
    *
    * @param what A description for people.
    * @throws Deferred if the policy refuses the act, Conflict if a write from outside has changed a
@@ -133,7 +127,7 @@ export class Sections extends Operations {
     });
     const outer = scopes.getStore() ?? scopeOf(`act ${id}`, "");
     const inner = { ...outer, acts: [{ id, session: session.id }, ...(outer.acts ?? [])] };
-    const state: { changes?: Fields; signal?: AbortSignal; isOver?: true } = {};
+    const state: { changes?: Fields; isOver?: true } = {};
     const set = (fields: Fields): void => {
       if (state.isOver) throw new ActOver(`the act "${what}" on "${key}" has ended`);
       state.changes = { ...state.changes, ...(asStored(fields) as Fields) };
@@ -142,7 +136,6 @@ export class Sections extends Operations {
       "POST", pathOf("acts", key, "end"), { id, timeout_ms, ...fields }, { safe: true }));
     return runIn(inner, () => holding.run(async (held, begun) => {
       const { unfinished, traceparent, record: value } = begun;
-      state.signal = held.signal;
       const record = value === null ? undefined :
         await validated(options.returns, value, `the value of "${key}"`);
       const act = { ...held, id, record, unfinished, set };
@@ -150,9 +143,6 @@ export class Sections extends Operations {
         .finally(() => (state.isOver = true));
     }, async (thrown) => {
       if (!thrown) await end({ changes: state.changes, write_id: options.id });
-      else if (state.signal?.aborted || isInterruption(thrown.error)) return;
-      // If this fails, the next act finds this one unfinished.
-      else await end({ failed: true }).catch(() => undefined);
     }));
   }
 

@@ -24,7 +24,7 @@ export type Change<T = unknown> = {
   deleted: false;
   value: T;
   version: string;
-  /** The value is null, because no reachable node has it, or the set is too large to read. */
+  /** Reading `value` throws, because no reachable node has it or the set is too large to read. */
   unavailable?: true;
 } | {
   deleted: true;

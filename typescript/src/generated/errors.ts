@@ -550,7 +550,10 @@ export class ValueTooDeep extends Invalid {}
 /** A value exceeds 16 MiB, 64 KiB where large ones are not supported, or the memory limit. */
 export class ValueTooLong extends Invalid {}
 
-/** This node could not fetch a large value from any reachable node. */
+/**
+ * No reachable node has a large value, or a program reads a value that was omitted or is no longer
+ * stored.
+ */
 export class ValueUnavailable extends Failed {}
 
 /** The policy has no vector rule for the prefix. */

@@ -603,8 +603,8 @@ export type Change = {
   trace: string;
   /** The type of the key. */
   type: KeyType;
-  /** The value or set element. */
-  value: unknown;
+  /** The value or set element. It is omitted with `value_gone`. */
+  value?: unknown;
   /** The value was larger than 1 KiB and is not stored since it was overwritten. */
   value_gone: boolean;
   /** The opaque version of the write. */
@@ -1274,14 +1274,14 @@ export type Entry = {
   traceparent: string;
   /** Its type. */
   type: KeyType;
-  /**
-   * In a listing: null stands for a large value that no reachable node has, or for a set that is
-   * too large to read.
-   */
+  /** In a listing: no reachable node has the large value, or the set is too large to read. */
   unavailable?: boolean;
-  /** The value. For a counter it is the sum, and for a set the list of elements. */
-  value: unknown;
-  /** The opaque version of the newest write. */
+  /**
+   * The value. For a counter it is the sum, and for a set the list of elements. It is omitted with
+   * `keys_only`, and if it is unavailable.
+   */
+  value?: unknown;
+  /** The opaque version, which changes whenever the value does. */
   version: string;
   /** The time by the writer's clock. */
   written_at: string | null;
@@ -3273,14 +3273,14 @@ export type SearchHit = {
   traceparent: string;
   /** Its type. */
   type: KeyType;
-  /**
-   * In a listing: null stands for a large value that no reachable node has, or for a set that is
-   * too large to read.
-   */
+  /** In a listing: no reachable node has the large value, or the set is too large to read. */
   unavailable?: boolean;
-  /** The value. For a counter it is the sum, and for a set the list of elements. */
-  value: unknown;
-  /** The opaque version of the newest write. */
+  /**
+   * The value. For a counter it is the sum, and for a set the list of elements. It is omitted with
+   * `keys_only`, and if it is unavailable.
+   */
+  value?: unknown;
+  /** The opaque version, which changes whenever the value does. */
   version: string;
   /** The time by the writer's clock. */
   written_at: string | null;
@@ -6327,7 +6327,7 @@ export interface Routes {
       after?: string;
       /** list the keys in descending order */
       reverse?: boolean;
-      /** return null instead of each value */
+      /** omit the values */
       keys_only?: boolean;
       /** group and count the keys that have this text after the prefix, such as / */
       delimiter?: string;

@@ -2,7 +2,8 @@
 
 import { runningSteps } from "../client/session.js";
 import {
-  CallChanged, Invalid, isSignal, reasonOf, StarlingError, StepFailed, StepsFull, TimedOut,
+  CallChanged, Invalid, isRetryLater, isSignal, reasonOf, RETRY_LATER, StarlingError, StepFailed,
+  StepsFull, TimedOut,
   ValueTooLong,
 } from "../errors.js";
 import { performance } from "../host.js";
@@ -167,22 +168,24 @@ export async function retried<T>(
   log: StepLog, name: string, attempts: number, backoff: number, once: () => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> {
-  for (let count = 1; ; count++) {
+  for (let [count, left] = [1, attempts]; ; count++) {
     try {
       return await once();
     } catch (cause) {
       const failure = log.failures.get(cause);
       if (!failure?.number || failure.isUnfit || isSignal(cause)) throw cause;
       if (cause instanceof CallChanged) throw cause; // the node has stopped the task
-      if (count === attempts) {
-        const times = count === 1 ? "once" : `${count} times`;
+      const isFree = isRetryLater(cause);
+      if (!isFree && --left === 0) {
+        const times = attempts === 1 ? "once" : `${attempts} times`;
         const message = `the step "${name}" failed ${times}: ${reasonOf(cause)}`;
         const error = new StepFailed(message, { changed: "unknown", cause });
         log.failures.set(error, { names: failure.names, isFinal: true });
         throw error;
       }
-      if (!backoff) continue;
-      const duration_ms = Math.min(backoff * 2 ** (count - 1), Math.max(backoff, BACKOFF_MAX));
+      if (!backoff && !isFree) continue;
+      const duration_ms = !backoff ? RETRY_LATER :
+        Math.min(backoff * 2 ** (count - 1), Math.max(backoff, BACKOFF_MAX));
       const pause = `${log.holding.nameOf(name)}/retry-${failure.number}`;
       await log.wait({ name: pause, kind: "sleep", duration_ms }, { read: () => null, signal });
     }

@@ -89,6 +89,12 @@ export function replayedError(value: unknown, listed: ErrorClasses): Error {
   };
   define("name", type, false);
   for (const [key, member] of Object.entries(parts?.members ?? {})) define(key, member, true);
+  if (error instanceof AggregateError && Array.isArray(error.errors)) {
+    error.errors = error.errors.map((each: unknown) => {
+      const { name, message } = Object(each) as Partial<Error>; // as plain() stores an error
+      return name && message !== undefined ? replayedError({ type: name, message }, listed) : each;
+    });
+  }
   for (const key of parts?.symbols ?? []) define(Symbol.for(key), true, false);
   return error;
 }

@@ -49,7 +49,7 @@ export class Connection {
   idleSince = 0;
   #input: Buffer = Buffer.alloc(0); // an incomplete head, or line with the size of a chunk
   #head?: Reply;
-  #framing: "length" | "chunks" | "close" = "length";
+  #framing: "length" | "chunks" | "trailer" | "close" = "length";
   #left = 0; // bytes of the body, or of its current chunk
   #closes = false;
   #body: Buffer[] = [];
@@ -143,7 +143,9 @@ export class Connection {
       const text = data.toString("latin1", 0, end);
       data = data.subarray(end + (this.#head ? 2 : 4));
       if (!this.#head) this.#readHead(text.trimStart().toLowerCase());
-      else if (text && !(this.#left = parseInt(text, 16))) this.#finish(this.#head);
+      else if (this.#framing === "trailer") {
+        if (!text) this.#finish(this.#head);
+      } else if (text && !(this.#left = parseInt(text, 16))) this.#framing = "trailer";
     }
     this.#input = data;
   }
@@ -151,7 +153,8 @@ export class Connection {
   #readHead(text: string): void {
     const status = Number(text.slice(9, 12));
     const head = (this.#head = { status, isJson: /\ncontent-type:.*json/.test(text), body: "" });
-    const length = status === 204 ? "0" : /\ncontent-length: *(\d+)/.exec(text)?.[1];
+    const hasNoBody = status === 204 || status === 304;
+    const length = hasNoBody ? "0" : /\ncontent-length: *(\d+)/.exec(text)?.[1];
     const isChunked = !length && /\ntransfer-encoding: *chunked/.test(text);
     this.#framing = length ? "length" : isChunked ? "chunks" : "close";
     this.#left = isChunked ? 0 : Number(length ?? Infinity);

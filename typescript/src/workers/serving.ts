@@ -4,7 +4,8 @@
 
 import type { Session } from "../client/session.js";
 import {
-  cut, isPassing, isSignal, reasonOf, Reject, Retry, ScopeMissing, ValueMismatch,
+  cut, isPassing, isRetryLater, isSignal, reasonOf, Reject, Retry, RETRY_LATER, ScopeMissing,
+  ValueMismatch, withCauses,
 } from "../errors.js";
 import { type Schema, validated } from "../options.js";
 import { runIn, type Scope } from "../scope.js";
@@ -112,6 +113,10 @@ export class Serving<E = never, J extends Pick<Job, "stop"> = Job> {
     } catch (error) {
       const reason = reasonOf(error);
       if (error instanceof Retry) return { end: "retry", after: error.after, reason };
+      if (isRetryLater(error)) {
+        this.log(`${scope.source} has to wait: ${reason}`);
+        return { end: "retry", after: RETRY_LATER, reason };
+      }
       if (!isSignal(error)) this.log(`the handler failed on ${scope.source}: ${stackOf(error)}`);
       return { end: error instanceof Reject ? "reject" : "failed", reason };
     }
@@ -152,5 +157,8 @@ export async function inputOf<T>(schema: Schema<T> | undefined, data: unknown): 
 export class UnfitInput extends Reject {}
 
 export function stackOf(error: unknown): string {
-  return reasonOf(error instanceof Error ? (error.stack ?? error) : error, 16 * 1024);
+  const errors = withCauses(error);
+  const bytes = Math.floor((16 * 1024) / errors.length) - 16;
+  return errors.map((each) => reasonOf(each instanceof Error ? (each.stack ?? each) : each, bytes))
+    .join("\nCaused by: ");
 }

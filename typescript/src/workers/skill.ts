@@ -8,8 +8,8 @@ import type { Session } from "../client/session.js";
 import { Build, type Remedy } from "../deploys/build.js";
 import { type Code, rolloutDecline } from "../deploys/rollout.js";
 import {
-  cut, Decline, FinishUnknown, Invalid, isPassing, isSignal, reasonOf, Reject, Retry,
-  StarlingError,
+  cut, Decline, FinishUnknown, Invalid, isPassing, isRetryLater, isSignal, reasonOf, Reject, Retry,
+  RETRY_LATER, StarlingError,
 } from "../errors.js";
 import type * as api from "../generated/routes.js";
 import { performance } from "../host.js";
@@ -290,7 +290,8 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
       if (fields) return { action: "decline", fields };
     }
     const traceback = stackOf(error);
-    if (!isSignal(error)) {
+    if (isRetryLater(error)) this.log(`task ${attempt.assignment.id} has to wait: ${reason}`);
+    else if (!isSignal(error)) {
       this.log(`the handler failed on task ${attempt.assignment.id}: ${traceback}`);
     }
     const misled = log.failures.misled(error, attempt.choices);
@@ -302,6 +303,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
       const later = { retry_after_ms: error.after, retry_for_ms: error.retryFor };
       return failure(reason, { ...named, ...later });
     }
+    if (isRetryLater(error)) return failure(reason, { ...named, retry_after_ms: RETRY_LATER });
     const retry = !(error instanceof Reject) && !behind.some((each) => each.isFinal);
     return failure(reason, { ...named, retry, traceback, step: escaped[0] });
   }
