@@ -28,7 +28,7 @@ CODE = CPP | {".py", ".cmake", ".in", ".ts", ".tsx"}
 # A path as texts name it, or the bare name of a page or source; not one with a gap to fill in.
 MENTION = re.compile(r"(?<![\w./<{*$~-])(?:\.\./)*([A-Za-z0-9][\w-]*(?:/[\w.-]+)*/[\w.-]*\w|"
                      r"[A-Za-z0-9][\w-]*\.(?:md|hpp|cpp|py))(?![\w/*<{-])")
-# What tools write. The README has its reader create the virtual environment `agents`.
+# The checks skip generated files, and the virtual environment `agents` of the README's examples.
 SKIPPED = re.compile(r"(?:^|/)(?:\.git|\.cache|\.starling|__pycache__|node_modules|dist|build)/"
                      r"|^(?:agents|build-[^/]*)/|^\.git$|\.d\.ts$")
 INCLUDE = re.compile(r"^\s*#\s*include\s*([<\"])([^>\"]+)[>\"]", re.MULTILINE)
