@@ -1,6 +1,5 @@
 #include "base/assert.hpp"
 #include "base/limits.hpp"
-#include "base/rng.hpp"
 #include "crdt/values.hpp"
 
 #include <algorithm>
@@ -16,28 +15,6 @@ constexpr std::size_t full_page = 32;  // whoever finds so many finds a page of 
 bool starts_with(ByteView bytes, ByteView head) {
     return bytes.size() >= head.size() && equal(bytes.first(head.size()), head);
 }
-
-// A counter, a set or a multi-value register changes with each of its rows, and not only with the
-// newest one. Its version therefore has a digest of them all, which is the same on every node.
-class RowDigest {
-public:
-    void add(const PackedSlot& slot) {
-        for (const PackedRow& row : slot) {
-            if (row.is_tombstone) continue;
-            const Origin& origin = row.dot.origin;
-            sum_ +=
-                draw(origin.node.prefix() + row.deducted.total, origin.boot.value, row.dot.counter);
-            changes_ += row.deducted.total == 0 ? 1U : 2U;
-        }
-    }
-
-    // Zero if the view is a single write, whose dot is the version.
-    [[nodiscard]] std::uint64_t blend() const { return changes_ > 1 ? sum_ | 1U : 0; }
-
-private:
-    std::uint64_t sum_ = 0;
-    std::size_t changes_ = 0;
-};
 
 }  // namespace
 
@@ -198,9 +175,7 @@ void Values::add_view(std::vector<View>& views, PackedMap::Place& place, std::ui
     view.type = type_in(start);
     std::uint32_t author = 0;
     if (is_collection(view.type)) view.expires_ms = deadline_of(name);
-    RowDigest digest;
     while (true) {
-        if (is_collection(view.type) || view.type == Type::mv) digest.add(scratch);
         const PackedRow& winner = winner_of(scratch);
         if (std::pair(view.time, view.version) < std::pair(winner.time, winner.dot)) {
             view.version = winner.dot;
@@ -223,7 +198,6 @@ void Values::add_view(std::vector<View>& views, PackedMap::Place& place, std::ui
         unpack(place.value(), view.type, names_, scratch);
     }
     view.author = names_.author(author);
-    view.blend = digest.blend();
     if (view.type == Type::agreed && view.value.empty()) views.pop_back();
 }
 

@@ -91,33 +91,6 @@ TEST_CASE("one of several conditional writes at different nodes succeeds", "[tur
     CHECK(mesh.contests(2).empty());
 }
 
-TEST_CASE("the version of a counter, set or multi-value key changes with an older write",
-          "[turns]") {
-    Shop mesh;
-    const auto kind = GENERATE(KeyType::counter, KeyType::set, KeyType::multi_value);
-    const auto write = [&](std::size_t index, std::int64_t number) {
-        WriteStep step = WriteStep::set("usage", number, KeyType::multi_value);
-        if (kind == KeyType::counter) step = WriteStep::add("usage", number);
-        if (kind == KeyType::set) step = WriteStep::insert("usage", number);
-        must(mesh.reply(index, WriteAsk{{step}}));
-        mesh.run(20ms);
-    };
-    mesh.cut_off({4});
-    write(4, 100);
-    write(0, 1);
-    WriteStep removal = WriteStep::del("usage");
-    removal.if_version = mesh.entry(0, "usage").version;
-    mesh.drops = {};
-    const auto has_both = [&](std::size_t index) {
-        const Entry entry = mesh.entry(index, "usage");
-        return entry.sum == 101 || entry.values.size() == 2;
-    };
-    REQUIRE(mesh.run_until([&] { return has_both(0) && has_both(4); }));
-    CHECK(error_of(mesh.reply(0, WriteAsk{{removal}})) == "conflict");
-    removal.if_version = mesh.entry(4, "usage").version;
-    CHECK(error_of(mesh.reply(0, WriteAsk{{removal}})) == "no error");
-}
-
 TEST_CASE("writes that test several keys in any order are atomic and do not deadlock", "[turns]") {
     Shop mesh;
     const auto errors = mesh.at_once([&](std::size_t index) {
