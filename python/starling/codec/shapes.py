@@ -333,7 +333,9 @@ class Fields(Shape):
 
     def whole(self, value: Any) -> Any:
         parts = value
-        if is_dataclass(type(value)):
+        if is_dataclass(type(value)) and hasattr(type(value), "_starling_plain"):
+            parts = value._starling_plain()
+        elif is_dataclass(type(value)):
             parts = {each.name: getattr(value, each.name) for each in fields(value)}
         if not isinstance(parts, dict):
             return value
