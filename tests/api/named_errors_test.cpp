@@ -14,6 +14,7 @@
 #include <catch2/catch.hpp>
 
 #include <atomic>
+#include <filesystem>
 #include <map>
 #include <stdexcept>
 #include <string>
@@ -57,9 +58,14 @@ TEST_CASE("an embedded node waits for its peers until its program gives up", "[a
     CHECK(name_in(Node::open(options)) == "bad_peers");
     const Node outsider = open_at(place / "bob");
     options.peers = outsider.bound();
+    using std::filesystem::perms;
+    std::filesystem::permissions(options.secret_file, perms::owner_read | perms::others_read);
+    CHECK(name_in(Node::open(options)) == "key_open");
+    std::filesystem::permissions(options.secret_file, perms::owner_read);
     CHECK(name_in(Node::open(options)) == "bad_secret");
     options.secret_file = place / "cluster.secret";
     REQUIRE(write_text_file(options.secret_file, make_cluster_secret()));
+    std::filesystem::permissions(options.secret_file, perms::owner_read);
     std::string waiting;
     options.on_waiting = [&](const std::string& text) {
         waiting = text;

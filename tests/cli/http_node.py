@@ -31,7 +31,7 @@ class HttpNodeTest(unittest.TestCase):
             connection.sock.connect(self.socket)
             connection.request(method, path, body, headers or {})
             answer = connection.getresponse()
-            text = answer.read() if "json" in answer.headers["Content-Type"] else b""
+            text = answer.read() if "json" in answer.headers.get("Content-Type", "") else b""
             return Answer(answer.status, answer.headers, json.loads(text or "{}"))
 
     def assert_refused(self, answer, status, name, named=""):

@@ -188,8 +188,7 @@ class Locks(unittest.TestCase):
         act.wait(PATIENCE)
         finish(act)
         self.assertEqual(self.unfinished("account/signal"), ["stopped"])
-        endings = (("kill -9 $$", ["ends"]), ("exit 3", ["ends", "ends"]), ("true", []))
-        for script, unfinished in endings:
+        for script, unfinished in (("kill -9 $$", ["ends"]), ("exit 3", ["ends"]), ("true", [])):
             self.command("act", "account/signal", "ends", "--", "sh", "-c", script)
             self.assertEqual(self.unfinished("account/signal"), unfinished)
 

@@ -59,7 +59,9 @@ class ProcessTree(unittest.TestCase):
         for holder in HOLDERS:
             with self.subTest(holder[0]):
                 process = self.begin(holder, STUBBORN)
-                self.assertTrue(self.place.json("lease", "ls")["items"])
+                patience = ("--wait", "200ms") if holder[0] == "act" else ()
+                second = self.place.run(*holder, *patience, "--as", "bob", "--", "echo", "entered")
+                self.assertEqual((second.returncode, second.stdout), (5, ""), second.stderr)
                 self.assertIsNone(process.poll())
                 self.file("stop").touch()
                 self.assertEqual(process.wait(PATIENCE), 0)

@@ -217,10 +217,10 @@ TEST_CASE("a matrix that does not do is an error with file, line and cause, and 
           "[cli][simulate]") {
     const TestPlace place;
     const std::pair<std::string, std::string> files[] = {
-        {"0\t30\n40\n", "far.tsv:2:3: 1 cells, line 1 has 2"},
+        {"0\t30\n40\n", "far.tsv:2:3: 1 cells, the first row has 2"},
         {"0\tfar\n40\t0\n", "far.tsv:1:3: found \"far\""},
         {"0\n", "far.tsv: has 1 rows, but the scenario has 2 nodes"},
-        {"0\t\n\t0\n", "far.tsv: line 1, cell 2: not measured"},
+        {"0\t\n\t0\n", "far.tsv: row 1, cell 2: not measured"},
     };
     for (const auto& [cells, cause] : files) {
         for (const char* command : {"check", "run"}) {

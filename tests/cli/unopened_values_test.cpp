@@ -287,7 +287,7 @@ TEST_CASE("a page that is printed directly has the text of its document", "[cli]
         Value::List keys;
         for (const Entry& entry : page.entries) {
             Value::Map item = document_of(entry);
-            item["value"] = Value();
+            item.erase("value");
             item.erase("siblings");
             keys.emplace_back(std::move(item));
         }

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { runInNewContext } from "node:vm";
 import { z } from "zod";
 import {
-  connect, MemoryLow, type Mesh, NoQuorum, Reject, type Transaction, ValueUnavailable,
+  connect, type Mesh, NoQuorum, Overloaded, Reject, type Transaction, ValueUnavailable,
 } from "../src/index.js";
 import { agentAt, spawnShop, suspended } from "./harness.js";
 import { eventually, type Nodes, startNodes } from "./nodes.js";
@@ -48,7 +48,7 @@ test("what a validator computes is equal in all runs, and a constant is not stor
 test("a refusal of the node uses no attempt of a task, a step or an event", async (t) => {
   const [agent, left] = [agentAt(t, nodes.address()), { task: 2, step: 2, event: 2 }];
   const refuse = (kind: keyof typeof left): void => {
-    if (left[kind]-- > 0) throw left[kind] ? new MemoryLow("full") : new NoQuorum("alone");
+    if (left[kind]-- > 0) throw left[kind] ? new Overloaded("full") : new NoQuorum("alone");
   };
   agent.skill("refused", { attempts: 1 }, async (_: null, task) => {
     refuse("task");
@@ -97,7 +97,7 @@ test("a dead letter shows the errors that its error wraps", async (t) => {
 test("a repeated update does not return the value of a later one", async () => {
   const terms = "x".repeat(2000);
   const draw = (id: string) => mesh.update<{ last: number }>(
-    "strict/ledger", (value) => ({ last: (value?.last ?? 0) + 1, terms }), { id });
+    "invoices", (value) => ({ last: (value?.last ?? 0) + 1, terms }), { id });
   await draw("order-17");
   await draw("order-18");
   await assert.rejects(draw("order-17"), ValueUnavailable);

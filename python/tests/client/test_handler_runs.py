@@ -8,7 +8,7 @@ import uuid
 import pytest
 
 import starling
-from starling.testing.private_mesh import _find_program
+from starling.testing.private_mesh import PrivateMesh, _find_program
 
 KINDS = ["task", "step", "group", "mail", "subscriber"]
 
@@ -38,7 +38,7 @@ async def serve(mesh, kind, handle):
 @pytest.mark.usefixtures("dev")
 @pytest.mark.parametrize("kind", KINDS[:-1])
 async def test_a_refusal_of_the_node_uses_no_attempt(kind):
-    refusals = [starling.MemoryLow("full"), starling.NoQuorum("alone")]
+    refusals = [starling.Overloaded("full"), starling.NoQuorum("alone")]
     if kind != "step":
         refusals.append(ExceptionGroup("both", [*refusals]))
     done = asyncio.Event()
@@ -71,11 +71,10 @@ async def test_no_run_begins_with_the_context_variables_of_an_earlier_one(kind):
 def test_a_command_in_a_handler_asks_for_a_retry_when_there_is_no_quorum():
     def exit_code(**variables):
         words = [_find_program(), "register", "get", "leader", "--timeout=1s"]
-        words += ["--node=unix:" + path]
+        words += ["--node", three.address(3)]
         return subprocess.run(words, env=variables, capture_output=True, check=False).returncode
 
-    with starling.testing.PrivateMesh() as three, three.connect_sync(node=3) as alone:
-        path = alone._node.path
+    with PrivateMesh() as three:
         three.cut(3)
         while exit_code() != 6:  # until the node has noticed the cut
             pass

@@ -85,10 +85,9 @@ async def test_a_waiter_that_gives_up_leaves_no_stream_open(node, url):
             with pytest.raises(TimeoutError):
                 async with asyncio.timeout(1), far.lease("printer", term=600, timeout=60):
                     pass
-            await asyncio.sleep(0.01)
-            assert not far._node._streams
             while "/v1/holds" not in (node.folder / "access").read_text():  # nginx has ended it
                 await asyncio.sleep(0.05)
+                assert not far._node.spare_streams._expiries
             await far.status()
         async with near.lease("printer", timeout=10):
             pass

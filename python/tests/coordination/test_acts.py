@@ -56,7 +56,7 @@ async def test_an_act_writes_what_it_set_and_only_then(dev: PrivateMesh) -> None
                 raise ValueError("no line")
         record = await sales.get("customer/a")
         assert record.value == {"mail": "sent"}
-        assert record.document["acts"] == []
+        assert [each["what"] for each in record.document["acts"]] == ["call"]
 
 
 async def test_the_rules_say_whose_turn_it_is_and_who_the_owner_is(dev: PrivateMesh) -> None:

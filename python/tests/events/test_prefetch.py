@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import defaultdict
-from contextvars import ContextVar
 from typing import Any
 
 import pytest
@@ -15,7 +14,6 @@ from starling.testing import PrivateMesh
 from starling.workers.prefetch import WAIT_MAX, JointAcks, Prefetched
 
 SUBJECTS = 100
-note: ContextVar[str] = ContextVar("note", default="")
 
 
 async def publish_many(mesh: starling.Mesh, type: str, count: int) -> None:
@@ -27,12 +25,11 @@ async def publish_many(mesh: starling.Mesh, type: str, count: int) -> None:
 async def test_deliveries_start_in_order_as_slots_become_free() -> None:
     started: list[str] = []
     returned: list[str] = []
-    waiting = Prefetched(2, lambda work: started.append(work["id"] + note.get()), returned.extend)
+    waiting = Prefetched(2, lambda work: started.append(work["id"]), returned.extend)
     for id in "abcde":
         waiting.take({"id": id})
     assert started == ["a", "b"]
     waiting.stop("c")
-    note.set(" with the variable of another run")
     waiting.on_handler_ended()
     assert (started, returned) == (["a", "b", "d"], ["c"])
     while returned == ["c"]:

@@ -175,7 +175,8 @@ class Query:
 
     def for_plain_sqlite(self) -> tuple[str, list[Any]]:
         """The node compares times as instants. Plain SQLite needs them in one spelling for that."""
-        text = self.text
+        # A numeric column stores 3.0 as 3, whereas the node keeps the type.
+        text = self.text.replace("json_type(value)", "json_type(json)")
         for spelled, full in self.spelled_times.items():
             text = text.replace(f"'{spelled}'", f"'{full}'")
         return text, [self.spelled_times.get(each, each) for each in self.parameters]

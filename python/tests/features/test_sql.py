@@ -95,10 +95,10 @@ def exported(mesh: starling.SyncMesh) -> sqlite3.Connection:
     plain = sqlite3.connect(":memory:")
     plain.execute(
         "create table state(key text, value numeric, type text, agent text, reason text, "
-        "trace text, time text, expires text, node text, version text, conflicted int)"
+        "trace text, time text, expires text, node text, version text, conflicted int, json)"
     )
     plain.executemany(
-        "insert into state values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+        "insert into state values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
         [
             (
                 each["key"],
@@ -112,6 +112,7 @@ def exported(mesh: starling.SyncMesh) -> sqlite3.Connection:
                 each["node"],
                 each["version"],
                 each["conflicted"],
+                text(each["value"]),
             )
             for each in items("/v1/state?prefix=")
             if not each["key"].startswith("starling/")

@@ -237,6 +237,7 @@ def test_a_root_key_can_be_read_from_a_pipe(site: Site) -> None:
 )
 def test_invalid_options_are_refused_by_name(site: Site, words: str, message: str) -> None:
     secret = (site.directory / "secret").read_text().strip()
+    (site.directory / "short").touch(0o600)
     (site.directory / "short").write_text(secret[:-4])
     done = site.run("node", "--dir", "x", *words.replace("SECRET", secret).split())
     assert (done.returncode, message in done.stderr) == (2, True), done.stderr

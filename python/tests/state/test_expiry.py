@@ -79,7 +79,7 @@ def test_listings_and_deletion_of_a_prefix_span_pages(dev: PrivateMesh) -> None:
         assert listed(after=keys[2], reverse=True) == [keys[1], keys[0]]
         assert listed(limit=0) == []
         [record] = mesh.ls("many/", limit=1, values=False)
-        assert (bool(record), record.value) == (True, None)
+        assert (bool(record), record.unavailable) == (True, True)
         assert mesh.delete(prefix="many/")
         assert (listed(), mesh.delete(prefix="many/")) == ([], "")
         assert mesh.get("manyfold")
@@ -97,7 +97,7 @@ def test_an_unclear_deletion_of_a_prefix_deletes_nothing(dev: PrivateMesh) -> No
         for arguments in cases:
             with pytest.raises(starling.Invalid):
                 mesh.delete(**arguments)
-        assert [each.value for each in mesh.ls("kept/", values=False)] == [None, None]
+        assert [each.key for each in mesh.ls("kept/", values=False)] == ["kept/a", "kept/n"]
 
 
 def test_the_command_line_sets_a_ttl_and_lists_keys_in_reverse(dev: PrivateMesh) -> None:

@@ -42,8 +42,8 @@ def draw(ledger):
     return {**ledger, "last": ledger["last"] + 1}
 
 
-def test_a_repeated_update_does_not_return_the_value_of_a_later_one(mesh, key):
-    mesh.set(key, {"last": 0, "terms": "x" * 2000})
+def test_a_repeated_update_does_not_return_the_value_of_a_later_one(mesh):
+    mesh.set(key := "notes/" + uuid.uuid4().hex, {"last": 0, "terms": "x" * 2000})
     first = mesh.update(key, draw, id="order-17")
     mesh.update(key, draw, id="order-18")
     again = mesh.update(key, draw, id="order-17")
@@ -56,10 +56,12 @@ def test_a_repeated_update_does_not_return_the_value_of_a_later_one(mesh, key):
 def test_a_repeated_transaction_does_not_return_the_values_of_a_later_one(mesh):
     key = "ledger/" + uuid.uuid4().hex
     mesh.set(key, {"last": 0, "terms": "x" * 2000})
-    for id in "order-17", "order-18":
-        mesh.transact([key], lambda ledger: [draw(ledger)], id=id)
+    first = mesh.transact([key], lambda ledger: [draw(ledger)], id="order-17")
+    mesh.transact([key], lambda ledger: [ledger], id="look")  # it leaves nothing in the history
+    mesh.transact([key], lambda ledger: [draw(ledger)], id="order-18")
+    assert mesh.transact([key], lambda ledger: [draw(ledger)], id="order-17") == first
     with pytest.raises(starling.ValueUnavailable) as gone:
-        mesh.transact([key], lambda ledger: [draw(ledger)], id="order-17")
+        mesh.transact([key], lambda ledger: [ledger], id="look")
     assert (gone.value.changed, mesh.get(key).value["last"]) == ("yes", 2)
 
 

@@ -281,8 +281,9 @@ def test_dataclass_that_contains_itself_is_refused() -> None:
 
 
 def test_only_classes_make_an_annotation_count_without_validate() -> None:
-    ignored = [int, dict, Any, None, Row, list[Row], Point, Path, Sku, dict[str, int], complex]
+    ignored = [int, dict, Any, None, Point, Path, Sku, dict[str, int], complex]
     decoded = [Item, Customer, Colour, UUID, Decimal, date, list[Item | None], Page[int]]
+    decoded += [Row, list[Row]]  # it has a field of such a class
     assert [each for each in ignored + decoded if has_class(each)] == decoded
 
 
