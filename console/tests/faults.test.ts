@@ -44,6 +44,20 @@ group("faults", async ({ mesh, check, open }) => {
     assert.equal(answered.answer, "yes");
   });
 
+  await check("a detour between two other nodes needs attention", async () => {
+    await mesh.run("dev", "cut", "3", "4");
+    await until("the detour", async () => (await mesh.run("doctor")).includes("detour"));
+    await tab.go("overview");
+    const row = page
+      .getByRole("listitem")
+      .filter({ hasText: /link between dev-[34] and dev-[34]/ });
+    await row.waitFor();
+    await inspect(tab, "detour-overview");
+    await row.getByRole("link", { name: "Open node" }).click();
+    await tab.showsWith("Nodes", "their frames take a detour");
+    await mesh.run("dev", "heal");
+  });
+
   await check("in a line, the path to the last node is drawn", async () => {
     for (let from = 1; from <= 3; from++) {
       for (let to = from + 2; to <= 5; to++) await mesh.run("dev", "cut", `${from}`, `${to}`);
@@ -51,6 +65,10 @@ group("faults", async ({ mesh, check, open }) => {
     await tab.go("nodes", { name: "dev-5" });
     await page.getByRole("img", { name: /dev-3 → dev-4 → dev-5 \(4 hops\)$/ }).waitFor();
     await inspect(tab, "path");
+    await tab.go("nodes", { name: "dev-1" });
+    await page.getByText("2, unless a single path fails").waitFor({ timeout: 60_000 });
+    await tab.reads("would split the voters");
+    await inspect(tab, "single-path");
     await mesh.run("dev", "heal");
   });
 

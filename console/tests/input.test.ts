@@ -39,6 +39,14 @@ async function checkAnswers({ mesh, check }: Group, tab: Tab): Promise<void> {
     await answer('{"refund": 40, "to": "ann"}');
     await tab.reads("You answered");
   });
+  await check("an answer loses the spaces around it, and spaces alone are none", async () => {
+    const question = await open("Which carrier?");
+    await tab.page.getByRole("textbox", { name: "Answer" }).fill(" \n ");
+    assert.ok(await button(tab, /^Answer as/).isDisabled());
+    await answer(" by rail\n");
+    await tab.reads("You answered");
+    assert.equal((await question()).answer, "by rail");
+  });
   await check("any other answer has the type that the command line gives it", async () => {
     const values = { "1.10": "1.10", "-2.5": -2.5, true: true, "40 EUR": "40 EUR", NaN: "NaN" };
     for (const [typed, value] of Object.entries(values)) {

@@ -85,6 +85,23 @@ async function checkNotes({ mesh, check }: Group, tab: Tab): Promise<void> {
     await tab.page.getByText("There may be more").scrollIntoViewIfNeeded();
     await inspect(tab, "holders-cut", SMALL_LOOKS);
   });
+  await check("a limit that has something free is not shown as used up", async () => {
+    await mesh.ask("POST /v1/limits/fuel/reserve", { id: "tour", amount: 974 });
+    await tab.reads(">99 % used");
+    await inspect(tab, "nearly-used", SMALL_LOOKS);
+  });
+  await check("a question under the pointer shows that it was answered", async () => {
+    const id = await mesh.question({ question: "Wrap o-1?" });
+    await mesh.question({ question: "Wrap o-2?" });
+    await tab.go("inbox", { state: "open" });
+    const row = tab.page.getByRole("list", { name: "Questions" }).getByRole("link").first();
+    await tab.reads("Wrap o-2?");
+    await row.getByText("Wrap o-1?").hover();
+    await mesh.ask(`POST /v1/questions/${id}/answer`, { answer: "no", agent: "eva" });
+    await row.getByText("“no” · eva").waitFor();
+    await tab.page.getByRole("button", { name: "1 gone" }).click();
+    await row.getByText("Wrap o-2?").waitFor();
+  });
   await check("the recent tasks say that there are more", async () => {
     for (const number of numbers(7)) {
       await mesh.ask("POST /v1/tasks", { skill: "pack", key: `box-${number}` });

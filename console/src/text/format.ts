@@ -17,6 +17,13 @@ export function figure(value: number | null | undefined): string {
   return value == null || Math.abs(value) >= 10 ? count(value) : figures.format(value);
 }
 
+/** Only none is 0 %, and only all is 100 %. */
+export function percent(share: number): string {
+  const whole = Math.round(100 * share) || 0;
+  if (whole === 0 && share > 0) return "<1 %";
+  return whole === 100 && share < 1 ? ">99 %" : `${count(whole)} %`;
+}
+
 export function plural(value: number, one: string, many = `${one}s`): string {
   return `${count(value)} ${value === 1 ? one : many}`;
 }

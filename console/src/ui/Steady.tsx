@@ -1,8 +1,8 @@
 // Keeps rows from moving under the pointer or the keyboard focus. While either is inside, the rows
-// keep their order, their contents still change, and a button offers the new ones.
+// keep their order, their contents still change, and a button counts those that are new or gone.
 
 import { type ReactNode, useEffect, useRef, useState } from "react";
-import { count } from "../text/format";
+import { count, dotted } from "../text/format";
 
 export const ROWS_MAX = 200;
 
@@ -51,7 +51,8 @@ export function Steady<T>({ items, keyOf, children }: Props<T>) {
   const byKey = new Map(latest.map((item) => [keyOf(item), item]));
   const held = (pointed || focused) && shown.current.length > 0;
   shown.current = held ? shown.current.map((row) => byKey.get(keyOf(row)) ?? row) : latest;
-  const waiting = latest.length - shown.current.filter((row) => byKey.has(keyOf(row))).length;
+  const remaining = shown.current.filter((row) => byKey.has(keyOf(row))).length;
+  const [waiting, gone] = [latest.length - remaining, shown.current.length - remaining];
   function release(): void {
     shown.current = latest;
     box.current?.focus({ preventScroll: true }); // The button is about to disappear.
@@ -60,9 +61,9 @@ export function Steady<T>({ items, keyOf, children }: Props<T>) {
   return (
     <div className="steady" ref={box} tabIndex={-1}>
       <div className="fresh">
-        {waiting > 0 && (
+        {waiting + gone > 0 && (
           <button className="button" type="button" onClick={release}>
-            {count(waiting)} new
+            {dotted(waiting > 0 && `${count(waiting)} new`, gone > 0 && `${count(gone)} gone`)}
           </button>
         )}
       </div>

@@ -5,7 +5,7 @@ import { useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { link, useAddress } from "../../shell/address";
 import { useNames } from "../../shell/summary";
-import { capital, count, DASH, words } from "../../text/format";
+import { capital, DASH, percent, words } from "../../text/format";
 import { Card } from "../../ui/Card";
 import { Paged } from "../../ui/Filters";
 import { Loaded } from "../../ui/Loaded";
@@ -37,7 +37,7 @@ function WorkerRow({ program, worker }: { program: Api.Agent; worker?: Api.Worke
           DASH
         )}
       </td>
-      <td className="num">{worker ? `${count(worker.reliability * 100)} %` : DASH}</td>
+      <td className="num">{worker ? percent(worker.reliability) : DASH}</td>
       <td className="soft">
         {worker && worker.breaker !== "closed" ? (
           <Tag tone="warn">{breaker}</Tag>

@@ -111,7 +111,7 @@ function Deadline({ question }: { question: Question }) {
 
 export function Answer({ question, next }: { question: Question; next?: string }) {
   const user = useStore(session)?.agent ?? "";
-  const [text, setText] = useState("");
+  const [typed, setTyped] = useState("");
   const [reason, setReason] = useState("");
   const [ended, setEnded] = useState<Question>();
   const { send, sending, failure, undecided } = useChange();
@@ -119,6 +119,7 @@ export function Answer({ question, next }: { question: Question; next?: string }
     question.to && question.to !== user ? `Only ${question.to} may answer.` : undefined;
   const obstacle = useObstacle() ?? foreign;
   const free = question.options.length === 0;
+  const text = free ? typed.trim() : typed;
   const final = ended ?? (question.state === "open" ? undefined : question);
   const { answer, refusal } = free ? freeAnswer(text) : { answer: text };
 
@@ -130,7 +131,7 @@ export function Answer({ question, next }: { question: Question; next?: string }
         setEnded(
           await request<Question>("POST", route`/v1/questions/${question.id}/answer`, {
             answer,
-            reason,
+            reason: reason.trim(),
             agent: user,
           }),
         );
@@ -150,9 +151,9 @@ export function Answer({ question, next }: { question: Question; next?: string }
     <form className="aside stack" onSubmit={submit}>
       <fieldset className="stack" disabled={undecided}>
         {free ? (
-          <Text label="Answer" text={text} change={setText} />
+          <Text label="Answer" text={typed} change={setTyped} />
         ) : (
-          <Options question={question} chosen={text} choose={setText} />
+          <Options question={question} chosen={text} choose={setTyped} />
         )}
         <Text label="Reason" text={reason} change={setReason} />
       </fieldset>

@@ -65,8 +65,14 @@ function QuestionList({
   const state = useAddress().get("state");
   const rows = [
     ...open.map((question) => ({ question, section: "Open, soonest deadline first" })),
-    ...closed.map((question) => ({ question, section: "Closed, newest first" })),
+    ...(state === "open" ? [] : closed).map((question) => ({
+      question,
+      section: "Closed, newest first",
+    })),
   ];
+  // A row that stays under the pointer shows how its question has ended.
+  const present = (question: Api.HumanQuestion) =>
+    closed.find(({ id }) => id === question.id) ?? question;
   if (rows.length === 0)
     return state ? (
       <NoMatch title={`No question is ${state}`} clear={link("inbox")} />
@@ -74,13 +80,13 @@ function QuestionList({
       <Empty icon="inbox" title="No question was asked yet" command={EXAMPLE} />
     );
   return (
-    <Steady key={state} items={rows} keyOf={(row) => row.question.id}>
+    <Steady key={state} items={rows} keyOf={(row) => `${row.section} ${row.question.id}`}>
       {(shown) => (
         <ul className="list roomy" aria-label="Questions">
           {shown.map(({ question, section }, index) => (
             <QuestionRow
               key={question.id}
-              question={question}
+              question={present(question)}
               current={question.id === selected}
               heading={section === shown[index - 1]?.section ? undefined : section}
             />
@@ -103,10 +109,11 @@ export function Inbox() {
     ? { state, max: PAGE, after }
     : { state: "answered,expired,withdrawn", max: 10, after: address.get("older") };
   const closed = useResource<Api.HumanQuestionPage>(
-    state === "open" ? null : withQuery("/v1/questions", { ...closedQuery, newest: true }),
+    withQuery("/v1/questions", { ...closedQuery, newest: true }),
     "questions",
   );
-  const waiting = open.data?.items ?? [];
+  const isClosed = (id: string) => closed.data?.items.some((each) => each.id === id);
+  const waiting = open.data?.items.filter(({ id }) => !isClosed(id)) ?? [];
   const first = (ended ? closed.data?.items : waiting)?.[0]?.id;
   const id = useSelection(address.get("id"), first, `${state} ${after}`);
   const tabs = [
@@ -128,11 +135,7 @@ export function Inbox() {
             <QuestionList
               selected={id}
               open={ended ? [] : waiting}
-              closed={
-                closed.data?.items.filter(
-                  (each) => !waiting.some((other) => other.id === each.id),
-                ) ?? []
-              }
+              closed={closed.data?.items ?? []}
             />
             <Pager page={page} next={ended ? "Older" : "More open questions"} />
             {state === "" && closed.data && (

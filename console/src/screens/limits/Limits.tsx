@@ -4,7 +4,7 @@ import { withQuery } from "../../api/client";
 import { useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { link, useAddress } from "../../shell/address";
-import { amount, count } from "../../text/format";
+import { amount, percent } from "../../text/format";
 import { Empty, NoMatch } from "../../ui/Empty";
 import { FilterField, Paged } from "../../ui/Filters";
 import { Icon } from "../../ui/Icon";
@@ -39,7 +39,7 @@ function LimitList({ page, selected }: { page: Api.LimitPage; selected?: string 
               href={address.with({ name: limit.name })}
               current={limit.name === selected}
               icon={<Icon {...limitLook(limit)} />}
-              aside={`${count(100 * (1 - Number(limit.free) / Number(limit.amount)) || 0)} % used`}
+              aside={`${percent(1 - Number(limit.free) / Number(limit.amount))} used`}
               sub={`${amount(limit.free)} of ${amount(limit.amount, limit.unit)} free`}
             >
               <code className="cut">

@@ -1,9 +1,18 @@
-import { useResource } from "../../api/resource";
+import { type Resource, useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { useSummary } from "../../shell/summary";
 import { useWhere } from "../../shell/where";
 import { command } from "../../text/command";
-import { bytes, capital, count, DASH, duration, plural, shortId } from "../../text/format";
+import {
+  bytes,
+  capital,
+  count,
+  DASH,
+  duration,
+  plural,
+  sentence,
+  shortId,
+} from "../../text/format";
 import { Banner } from "../../ui/Banner";
 import { Card } from "../../ui/Card";
 import { Strip } from "../../ui/Facts";
@@ -13,6 +22,7 @@ import { Copy, Shell } from "../../ui/Shell";
 import { Tag } from "../../ui/Tag";
 import { Programs } from "../agents/Programs";
 import { RecentTasks } from "../tasks/RecentTasks";
+import { warningsIn } from "./diagnosis";
 import { NODE_LOOKS } from "./looks";
 import { hasPaths, Paths } from "./Paths";
 import { Storage } from "./Storage";
@@ -34,7 +44,22 @@ function role(member: Api.Member): string {
   return member.spare ? "Spare voter" : "Member";
 }
 
-function OwnStatus() {
+/** The node counts voters, whatever the paths between them. */
+function tolerated({ failures_tolerated: voters }: Api.Status, warnings: Api.Finding[]): string {
+  const isFragile = voters > 0 && warnings.some(({ name }) => name === "single_path");
+  return isFragile ? `${count(voters)}, unless a single path fails` : count(voters);
+}
+
+function Warning({ finding }: { finding: Api.Finding }) {
+  return (
+    <Banner tone={finding.severity === "problem" ? "bad" : "warn"}>
+      <b>{sentence(capital(finding.message))}</b>
+      {finding.advice && ` Next step: ${sentence(finding.advice)}`}
+    </Banner>
+  );
+}
+
+function OwnStatus({ warnings }: { warnings: Api.Finding[] }) {
   const status = useResource<Api.Status>("/v1/status", "beat");
   return (
     <Card title="Status" hint="this node serves the console">
@@ -48,7 +73,7 @@ function OwnStatus() {
                 ["Through others", node.routed_links > 0 && count(node.routed_links)],
                 ["Voters available", `${node.voters_available} of ${node.voters}`],
                 ["Waiting for", node.voters_awaited.join(", ") || DASH],
-                ["Failures tolerated", count(node.failures_tolerated)],
+                ["Failures tolerated", tolerated(node, warnings)],
                 ["In sync", node.as_of_ms === null ? DASH : `${duration(node.as_of_ms)} ago`],
                 ["Free disk", bytes(node.free_bytes)],
                 ["Change log", `${bytes(node.history_bytes)} of ${bytes(node.history_limit)}`],
@@ -61,13 +86,20 @@ function OwnStatus() {
   );
 }
 
-export function NodeDetails({ member }: { member: Api.Member }) {
+type Props = { member: Api.Member; diagnosis: Resource<Api.Diagnosis> };
+
+export function NodeDetails({ member, diagnosis }: Props) {
   const name = memberName(member);
   useWhere(name);
   const { quorum, nodes } = useSummary() ?? {};
   // Only the overview has this time for a node without a connection.
   const heardMs = member.last_heard_ms ?? nodes?.find(({ id }) => id === member.id)?.last_heard_ms;
   const look = NODE_LOOKS[member.state];
+  const warnings = warningsIn(diagnosis);
+  // The serving node stands for the whole mesh. Its pools have a card of their own.
+  const own = warnings.filter(({ check, node }) =>
+    member.self ? check !== "storage" : node === member.id && member.state === "alive",
+  );
   return (
     <div className="pad stack">
       <Title
@@ -84,6 +116,9 @@ export function NodeDetails({ member }: { member: Api.Member }) {
               `a quorum is ${quorum.needed}.`}
         </Banner>
       )}
+      {own.map((finding) => (
+        <Warning key={finding.message} finding={finding} />
+      ))}
       <Strip
         rows={[
           ["Role", role(member)],
@@ -100,8 +135,8 @@ export function NodeDetails({ member }: { member: Api.Member }) {
         ]}
       />
       {member.state === "alive" && hasPaths(member) && <Paths member={member} />}
-      {member.self && <OwnStatus />}
-      {member.self && <Storage />}
+      {member.self && <OwnStatus warnings={warnings} />}
+      {member.self && <Storage diagnosis={diagnosis} />}
       <Programs belongs={(program) => program.node === member.id} />
       <RecentTasks filter={{ node: member.id }} />
       <Shell command={command(member.state === "alive" ? "members" : "doctor")} />

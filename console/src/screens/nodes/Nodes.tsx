@@ -13,6 +13,7 @@ import { List, Row } from "../../ui/List";
 import { Loaded } from "../../ui/Loaded";
 import { Panes, useSelection } from "../../ui/Panes";
 import { Tag } from "../../ui/Tag";
+import { useDiagnosis } from "./diagnosis";
 import { NODE_LOOKS } from "./looks";
 import { memberName, NodeDetails, roundTrip } from "./NodeDetails";
 
@@ -36,6 +37,7 @@ function useMemberWithId(id: string | undefined): Api.Member | undefined {
 
 function NodePanes({ page }: { page: Api.MemberPage }) {
   const address = useAddress();
+  const diagnosis = useDiagnosis();
   const members = [...page.items].sort(troubledFirst);
   const name = useSelection(address.get("name"), members[0] && memberName(members[0])) ?? "";
   const listed = members.find((member) => memberName(member) === name || member.id === name);
@@ -70,7 +72,7 @@ function NodePanes({ page }: { page: Api.MemberPage }) {
   return (
     <Panes look="plain" selection={["name"]} list={list}>
       {selected ? (
-        <NodeDetails key={selected.id} member={selected} />
+        <NodeDetails key={selected.id} member={selected} diagnosis={diagnosis} />
       ) : (
         <NoMatch title={`No listed node is named “${name}”`} clear={address.with({ name: null })} />
       )}

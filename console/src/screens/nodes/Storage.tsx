@@ -1,6 +1,6 @@
 // What fills the pools of this node? These are the findings of `starling doctor` about storage.
 
-import { useResource } from "../../api/resource";
+import type { Resource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { Card } from "../../ui/Card";
 import type { Tone } from "../../ui/Icon";
@@ -9,10 +9,8 @@ import { Table } from "../../ui/Table";
 import { Tag } from "../../ui/Tag";
 
 const TONES: Partial<Record<Api.Severity, Tone>> = { warning: "warn", problem: "bad" };
-const REST_MS = 15_000; // Each diagnosis probes the other members.
 
-export function Storage() {
-  const diagnosis = useResource<Api.Diagnosis>("/v1/doctor", "beat", { restMs: REST_MS });
+export function Storage({ diagnosis }: { diagnosis: Resource<Api.Diagnosis> }) {
   return (
     <Card title="Storage" hint="the pools of this node, and their largest users">
       <Loaded from={diagnosis}>

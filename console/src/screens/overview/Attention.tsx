@@ -1,13 +1,15 @@
 // The problems that need a person, each with a link to its screen.
 
 import { useState } from "react";
+import type { Resource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { link } from "../../shell/address";
-import { agentName, count, plural } from "../../text/format";
+import { agentName, capital, count, plural } from "../../text/format";
 import { Card } from "../../ui/Card";
 import { Empty } from "../../ui/Empty";
 import { Icon, type IconName } from "../../ui/Icon";
 import { List } from "../../ui/List";
+import { useDiagnosis, warningsIn } from "../nodes/diagnosis";
 
 type Shared = Api.CauseMap["shared"];
 type Item = {
@@ -24,6 +26,7 @@ const SHOWN = 5;
 function destination({ kind, thing }: Item): [label: string, href: string, icon?: IconName] {
   switch (kind) {
     case "node":
+    case "finding":
       return ["Open node", link("nodes", { name: thing })];
     case "group":
       return ["Open group", link("events", { group: thing })];
@@ -62,6 +65,26 @@ function sharing({ agents, keys, count: number }: Shared[number]): Item {
   };
 }
 
+/** What only `starling doctor` finds, such as a broken link between two other nodes. */
+function diagnosed(overview: Api.Overview, { data }: Resource<Api.Diagnosis>): Item[] {
+  const nameOf = (id: string) => overview.nodes.find((node) => node.id === id)?.name ?? id;
+  return warningsIn({ data }).flatMap(({ check, name, severity, node, message, advice }) => {
+    const thing = nameOf(node ?? data?.node ?? "");
+    const isListed = overview.attention.some(
+      (item) => item.name === name || (item.kind === "node" && item.thing === thing),
+    );
+    if (isListed || check === "tasks") return [];
+    return {
+      name: message,
+      severity,
+      kind: "finding",
+      thing,
+      title: capital(message),
+      detail: advice,
+    };
+  });
+}
+
 function AttentionRow({ item }: { item: Item }) {
   const [label, href, icon = "alert"] = destination(item);
   return (
@@ -71,7 +94,7 @@ function AttentionRow({ item }: { item: Item }) {
       ) : (
         <Icon name={icon} tone="warn" label="Warning" />
       )}
-      <span className="cut">
+      <span className={item.kind === "finding" ? "clamp" : "cut"}>
         <b>{item.title}</b>
       </span>
       <a className="button" href={href}>
@@ -115,8 +138,10 @@ function Unlisted({ overview }: { overview: Api.Overview }) {
 
 export function Attention({ overview, shared }: { overview: Api.Overview; shared: Shared }) {
   const [all, setAll] = useState(false);
-  const items: Item[] = [...overview.attention, ...shared.map(sharing)];
-  const total = overview.attention_total + shared.length;
+  const others = [...diagnosed(overview, useDiagnosis()), ...shared.map(sharing)];
+  const rank = (item: Item) => Number(item.severity !== "problem");
+  const items: Item[] = [...overview.attention, ...others].sort((a, b) => rank(a) - rank(b));
+  const total = overview.attention_total + others.length;
   const shown = all ? items : items.slice(0, SHOWN);
   const toggle = items.length > SHOWN && (
     <button className="button quiet" type="button" onClick={() => setAll(!all)}>

@@ -3,7 +3,7 @@
 import { useState } from "react";
 import type * as Api from "../../openapi";
 import { link } from "../../shell/address";
-import { compareNames, count, DASH, duration, figure } from "../../text/format";
+import { compareNames, count, DASH, duration, percent } from "../../text/format";
 import { Card } from "../../ui/Card";
 import { Meter } from "../../ui/Meter";
 import { Steady } from "../../ui/Steady";
@@ -48,7 +48,7 @@ function SkillRow({ skill }: { skill: Skill }) {
           DASH
         ) : (
           <Meter share={skill.failed / ended} warn={skill.failed > 0}>
-            {figure((100 * skill.failed) / ended)} %
+            {percent(skill.failed / ended)}
           </Meter>
         )}
       </td>

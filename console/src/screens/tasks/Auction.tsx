@@ -3,7 +3,7 @@
 import { printJson } from "../../api/json";
 import type * as Api from "../../openapi";
 import { useNames } from "../../shell/summary";
-import { agentName, capital, count, DASH, plural, words } from "../../text/format";
+import { agentName, capital, DASH, percent, plural, words } from "../../text/format";
 import { Card } from "../../ui/Card";
 import { Icon } from "../../ui/Icon";
 import { Meter } from "../../ui/Meter";
@@ -40,7 +40,7 @@ function BidRow({ bid, highest }: { bid: Api.BidEntry; highest: number }) {
       <td className="num">{term(bid.cost)}</td>
       <td className="num">{term(bid.seconds)}</td>
       <td className="num">{term(bid.confidence)}</td>
-      <td className="num">{count(bid.reliability * 100)} %</td>
+      <td className="num">{percent(bid.reliability)}</td>
       <td className="num">
         {bid.score === null ? (
           <span className="faint">no bid</span>
@@ -64,8 +64,8 @@ function BidRow({ bid, highest }: { bid: Api.BidEntry; highest: number }) {
 
 function rule(bids: Api.BidEntry[]): string {
   const winning = bids.find((bid) => bid.outcome === "won")?.score ?? -Infinity;
-  const isUndercut = bids.some((bid) => bid.outcome === "lost" && (bid.score ?? winning) < winning);
-  return isUndercut ? "A lower score lost, and its row says why." : "The lowest score wins.";
+  const isUndercut = bids.some((bid) => (bid.score ?? winning) < winning);
+  return isUndercut ? "A lower score did not win, and its row says why." : "The lowest score wins.";
 }
 
 function terms(offer: Api.Offer | undefined): string {
