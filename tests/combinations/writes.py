@@ -72,7 +72,7 @@ class Write(Operation):
         results = {"ls": abridged(listed[0] if listed else None)}
         if self.is_backed_up:  # SQL has no volatile keys either
             rows = await mesh.sql("select value from state where key = ?", self.key)
-            results["sql"] = abridged(json.loads(rows[0][0]) if rows else None)
+            results["sql"] = abridged(json.loads(str(rows[0][0])) if rows else None)
         return results
 
     def count(self, result: Any) -> int:
