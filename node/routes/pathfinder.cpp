@@ -107,7 +107,9 @@ void Pathfinder::on_sighting(Sighting sighting, Moment moment, Effects& out) {
     const auto found = troubles_.find(sighting.peer);
     if (found == troubles_.end() || found->second.answered) return;
     if (*sighting.probed < found->second.since || *sighting.probed > now) return;
-    found->second.answered = Way{std::move(sighting.path), now - *sighting.probed};
+    // A stall can hold a probe for many seconds, and all timers of the link would follow that time.
+    const Duration took = std::min(now - *sighting.probed, probe_pause_max + probe_patience());
+    found->second.answered = Way{std::move(sighting.path), took};
 }
 
 bool Pathfinder::on_conditions(const RouterTick& tick, BootTime now) {
