@@ -20,6 +20,7 @@ from numbers import Number
 from typing import Any, NamedTuple, TypeAlias
 from uuid import UUID
 
+from ..named_errors import ValueUnavailable
 from ..records import Document
 from ..sorted_sets import SortedFrozenSet, SortedSet
 from .decoding import shape_of
@@ -210,7 +211,10 @@ def _settled_items(typed: Any, value: list[Any], path: _Path, made: _Made) -> An
 
 def _settle_fields(record: Any, value: Document, path: _Path, made: _Made) -> None:
     for name, keys, is_optional, constant in _fields_of(record.__class__):
-        part = getattr(record, name, None)
+        try:
+            part = getattr(record, name, None)
+        except ValueUnavailable:  # a record that was listed without its value
+            continue
         key = next((key for key in keys if key in value), keys[0])
         if is_optional and key not in value and _is_computed(part, constant):
             made[*path, key] = _Default(part, record, name)
