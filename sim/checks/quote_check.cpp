@@ -61,19 +61,26 @@ void QuoteCheck::on_heard(const Told& frame) {
                                            message->reason == auction::FailureReason::unable);
         if (by_worker) failed_tasks_.insert(message->task.prefix());
     } else if (frame.kind == Kind::propose || frame.kind == Kind::refuse) {
-        unanswered_.erase({frame.host, frame.peer});
+        on_answered(frame);
     } else if (frame.kind == Kind::quotes) {
         const auto message = decoded<auction::Quotes>(decoder_, frame.body);
         if (!message || message->request == 0) return;
-        const auto asked = unanswered_.extract({frame.host, frame.peer});
+        const Silence silence = on_answered(frame);
         for (auto& [task, round] : rounds_[frame.host]) {
             if (round.request != message->request) continue;
             round.answers.emplace(frame.peer, *message);
-            const bool was_silent = asked && asked.mapped() < round.began &&
-                                    asked.mapped() + shortest_silence <= frame.now;
+            const bool was_silent = silence.until == frame.now && silence.from < round.began;
             if (was_silent) round.unawaited.emplace(frame.peer, frame.now);
         }
     }
+}
+
+// One turn can bring a silent node's answers to several rounds, which had all ended before them.
+QuoteCheck::Silence QuoteCheck::on_answered(const Told& frame) {
+    Silence& last = silences_[{frame.host, frame.peer}];
+    const auto asked = unanswered_.extract({frame.host, frame.peer});
+    if (asked && asked.mapped() + shortest_silence <= frame.now) last = {asked.mapped(), frame.now};
+    return last;
 }
 
 void QuoteCheck::on_wanted(const Told& frame, const auction::QuoteWanted& message) {

@@ -14,8 +14,8 @@
 //   joint_total_is_lowest    and then a swap of their workers would not make the two tasks cheaper
 //
 // A round is not judged if its runner refused a frame or saw a member die while it was open.
-// A runner does not wait for a node that has missed earlier rounds, so that node's answer does not
-// count if it arrives in the turn of the award.
+// A runner does not wait for a node that has missed earlier rounds, so that node's answers do not
+// count if they arrive in the turn of the award.
 //
 // Not thread safe.
 #pragma once
@@ -80,6 +80,13 @@ private:
         Duration since{};
     };
 
+    struct Silence {
+        Duration from{};
+        Duration until{};
+    };
+
+    // Returns the last silence of the frame's sender, which may end with this frame.
+    Silence on_answered(const Told& frame);
     void on_wanted(const Told& frame, const auction::QuoteWanted& message);
     void on_award(const Told& frame, const auction::AcceptProposal& message);
     void judge(const Told& frame, const TaskId& task, const Round& round,
@@ -95,6 +102,7 @@ private:
     std::map<std::uint32_t, Duration> disturbed_;              // when each runner last was
     // By runner and peer: when the oldest request was sent that the peer has not answered.
     std::map<std::pair<std::uint32_t, NodeId>, Duration> unanswered_;
+    std::map<std::pair<std::uint32_t, NodeId>, Silence> silences_;  // the last of each pair
     std::set<std::uint64_t> failed_tasks_;
     std::set<std::uint64_t> broken_skills_;
     std::vector<Sale> sales_;  // not yet compared with the others of their moment
